@@ -44,6 +44,7 @@ generate() { # generate PROTO C SWIFT [OTHER…]
     PYTHONDONTWRITEBYTECODE=1 python3 scripts/messages "$out/descriptors" "$1/swift.toml" "$out"
     # By the names that the descriptors have.
     protoc-c --descriptor_set_in="$out/protoc-c.descriptors" --c_out="$out/c" "${files[@]##*/}"
+    python3 -B scripts/messages/unused_functions.py "$out"/c
     local module
     for module in "$out"/modules/*; do
         [ ! -d "$module" ] || place_module "$module" "$out/c" "${2%/*}/C${module##*/}" "${3%/*}/${module##*/}"

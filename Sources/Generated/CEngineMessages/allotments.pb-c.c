@@ -13,26 +13,6 @@ void   raftoral__engine__allotment__init
   static const Raftoral__Engine__Allotment init_value = RAFTORAL__ENGINE__ALLOTMENT__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__allotment__get_packed_size
-                     (const Raftoral__Engine__Allotment *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__allotment__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__allotment__pack
-                     (const Raftoral__Engine__Allotment *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__allotment__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__allotment__pack_to_buffer
-                     (const Raftoral__Engine__Allotment *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__allotment__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__Allotment *
        raftoral__engine__allotment__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__Engine__Allotment *
      protobuf_c_message_unpack (&raftoral__engine__allotment__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__allotment__free_unpacked
-                     (Raftoral__Engine__Allotment *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__allotment__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__slot_ceiling__init
                      (Raftoral__Engine__SlotCeiling         *message)
 {
   static const Raftoral__Engine__SlotCeiling init_value = RAFTORAL__ENGINE__SLOT_CEILING__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__slot_ceiling__get_packed_size
-                     (const Raftoral__Engine__SlotCeiling *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot_ceiling__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__slot_ceiling__pack
-                     (const Raftoral__Engine__SlotCeiling *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot_ceiling__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__slot_ceiling__pack_to_buffer
-                     (const Raftoral__Engine__SlotCeiling *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot_ceiling__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__SlotCeiling *
        raftoral__engine__slot_ceiling__unpack
@@ -88,40 +39,11 @@ Raftoral__Engine__SlotCeiling *
      protobuf_c_message_unpack (&raftoral__engine__slot_ceiling__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__slot_ceiling__free_unpacked
-                     (Raftoral__Engine__SlotCeiling *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__slot_ceiling__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__slot_handover__init
                      (Raftoral__Engine__SlotHandover         *message)
 {
   static const Raftoral__Engine__SlotHandover init_value = RAFTORAL__ENGINE__SLOT_HANDOVER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__slot_handover__get_packed_size
-                     (const Raftoral__Engine__SlotHandover *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot_handover__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__slot_handover__pack
-                     (const Raftoral__Engine__SlotHandover *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot_handover__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__slot_handover__pack_to_buffer
-                     (const Raftoral__Engine__SlotHandover *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot_handover__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__SlotHandover *
        raftoral__engine__slot_handover__unpack
@@ -133,40 +55,11 @@ Raftoral__Engine__SlotHandover *
      protobuf_c_message_unpack (&raftoral__engine__slot_handover__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__slot_handover__free_unpacked
-                     (Raftoral__Engine__SlotHandover *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__slot_handover__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__allot__init
                      (Raftoral__Engine__Allot         *message)
 {
   static const Raftoral__Engine__Allot init_value = RAFTORAL__ENGINE__ALLOT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__allot__get_packed_size
-                     (const Raftoral__Engine__Allot *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__allot__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__allot__pack
-                     (const Raftoral__Engine__Allot *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__allot__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__allot__pack_to_buffer
-                     (const Raftoral__Engine__Allot *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__allot__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__Allot *
        raftoral__engine__allot__unpack
@@ -178,40 +71,11 @@ Raftoral__Engine__Allot *
      protobuf_c_message_unpack (&raftoral__engine__allot__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__allot__free_unpacked
-                     (Raftoral__Engine__Allot *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__allot__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__shard_usage__init
                      (Raftoral__Engine__ShardUsage         *message)
 {
   static const Raftoral__Engine__ShardUsage init_value = RAFTORAL__ENGINE__SHARD_USAGE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__shard_usage__get_packed_size
-                     (const Raftoral__Engine__ShardUsage *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__shard_usage__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__shard_usage__pack
-                     (const Raftoral__Engine__ShardUsage *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__shard_usage__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__shard_usage__pack_to_buffer
-                     (const Raftoral__Engine__ShardUsage *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__shard_usage__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ShardUsage *
        raftoral__engine__shard_usage__unpack
@@ -223,40 +87,11 @@ Raftoral__Engine__ShardUsage *
      protobuf_c_message_unpack (&raftoral__engine__shard_usage__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__shard_usage__free_unpacked
-                     (Raftoral__Engine__ShardUsage *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__shard_usage__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__limit_use__init
                      (Raftoral__Engine__LimitUse         *message)
 {
   static const Raftoral__Engine__LimitUse init_value = RAFTORAL__ENGINE__LIMIT_USE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__limit_use__get_packed_size
-                     (const Raftoral__Engine__LimitUse *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__limit_use__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__limit_use__pack
-                     (const Raftoral__Engine__LimitUse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__limit_use__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__limit_use__pack_to_buffer
-                     (const Raftoral__Engine__LimitUse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__limit_use__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__LimitUse *
        raftoral__engine__limit_use__unpack
@@ -268,40 +103,11 @@ Raftoral__Engine__LimitUse *
      protobuf_c_message_unpack (&raftoral__engine__limit_use__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__limit_use__free_unpacked
-                     (Raftoral__Engine__LimitUse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__limit_use__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__slot_want__init
                      (Raftoral__Engine__SlotWant         *message)
 {
   static const Raftoral__Engine__SlotWant init_value = RAFTORAL__ENGINE__SLOT_WANT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__slot_want__get_packed_size
-                     (const Raftoral__Engine__SlotWant *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot_want__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__slot_want__pack
-                     (const Raftoral__Engine__SlotWant *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot_want__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__slot_want__pack_to_buffer
-                     (const Raftoral__Engine__SlotWant *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot_want__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__SlotWant *
        raftoral__engine__slot_want__unpack
@@ -313,40 +119,11 @@ Raftoral__Engine__SlotWant *
      protobuf_c_message_unpack (&raftoral__engine__slot_want__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__slot_want__free_unpacked
-                     (Raftoral__Engine__SlotWant *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__slot_want__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__shard_grant__init
                      (Raftoral__Engine__ShardGrant         *message)
 {
   static const Raftoral__Engine__ShardGrant init_value = RAFTORAL__ENGINE__SHARD_GRANT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__shard_grant__get_packed_size
-                     (const Raftoral__Engine__ShardGrant *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__shard_grant__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__shard_grant__pack
-                     (const Raftoral__Engine__ShardGrant *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__shard_grant__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__shard_grant__pack_to_buffer
-                     (const Raftoral__Engine__ShardGrant *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__shard_grant__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ShardGrant *
        raftoral__engine__shard_grant__unpack
@@ -357,15 +134,6 @@ Raftoral__Engine__ShardGrant *
   return (Raftoral__Engine__ShardGrant *)
      protobuf_c_message_unpack (&raftoral__engine__shard_grant__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__shard_grant__free_unpacked
-                     (Raftoral__Engine__ShardGrant *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__shard_grant__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__engine__allotment__field_descriptors[4] =
 {

@@ -13,26 +13,6 @@ void   raftoral__engine__execution_command__init
   static const Raftoral__Engine__ExecutionCommand init_value = RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__execution_command__get_packed_size
-                     (const Raftoral__Engine__ExecutionCommand *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__execution_command__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__execution_command__pack
-                     (const Raftoral__Engine__ExecutionCommand *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__execution_command__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__execution_command__pack_to_buffer
-                     (const Raftoral__Engine__ExecutionCommand *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__execution_command__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__ExecutionCommand *
        raftoral__engine__execution_command__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__Engine__ExecutionCommand *
      protobuf_c_message_unpack (&raftoral__engine__execution_command__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__execution_command__free_unpacked
-                     (Raftoral__Engine__ExecutionCommand *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__execution_command__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__task_token__init
                      (Raftoral__Engine__TaskToken         *message)
 {
   static const Raftoral__Engine__TaskToken init_value = RAFTORAL__ENGINE__TASK_TOKEN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__task_token__get_packed_size
-                     (const Raftoral__Engine__TaskToken *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__task_token__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__task_token__pack
-                     (const Raftoral__Engine__TaskToken *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__task_token__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__task_token__pack_to_buffer
-                     (const Raftoral__Engine__TaskToken *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__task_token__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__TaskToken *
        raftoral__engine__task_token__unpack
@@ -88,40 +39,11 @@ Raftoral__Engine__TaskToken *
      protobuf_c_message_unpack (&raftoral__engine__task_token__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__task_token__free_unpacked
-                     (Raftoral__Engine__TaskToken *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__task_token__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__task_offer__init
                      (Raftoral__Engine__TaskOffer         *message)
 {
   static const Raftoral__Engine__TaskOffer init_value = RAFTORAL__ENGINE__TASK_OFFER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__task_offer__get_packed_size
-                     (const Raftoral__Engine__TaskOffer *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__task_offer__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__task_offer__pack
-                     (const Raftoral__Engine__TaskOffer *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__task_offer__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__task_offer__pack_to_buffer
-                     (const Raftoral__Engine__TaskOffer *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__task_offer__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__TaskOffer *
        raftoral__engine__task_offer__unpack
@@ -133,40 +55,11 @@ Raftoral__Engine__TaskOffer *
      protobuf_c_message_unpack (&raftoral__engine__task_offer__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__task_offer__free_unpacked
-                     (Raftoral__Engine__TaskOffer *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__task_offer__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__start_execution__init
                      (Raftoral__Engine__StartExecution         *message)
 {
   static const Raftoral__Engine__StartExecution init_value = RAFTORAL__ENGINE__START_EXECUTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__start_execution__get_packed_size
-                     (const Raftoral__Engine__StartExecution *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_execution__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__start_execution__pack
-                     (const Raftoral__Engine__StartExecution *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_execution__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__start_execution__pack_to_buffer
-                     (const Raftoral__Engine__StartExecution *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_execution__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__StartExecution *
        raftoral__engine__start_execution__unpack
@@ -178,40 +71,11 @@ Raftoral__Engine__StartExecution *
      protobuf_c_message_unpack (&raftoral__engine__start_execution__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__start_execution__free_unpacked
-                     (Raftoral__Engine__StartExecution *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__start_execution__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__adopt_functions__init
                      (Raftoral__Engine__AdoptFunctions         *message)
 {
   static const Raftoral__Engine__AdoptFunctions init_value = RAFTORAL__ENGINE__ADOPT_FUNCTIONS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__adopt_functions__get_packed_size
-                     (const Raftoral__Engine__AdoptFunctions *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__adopt_functions__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__adopt_functions__pack
-                     (const Raftoral__Engine__AdoptFunctions *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__adopt_functions__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__adopt_functions__pack_to_buffer
-                     (const Raftoral__Engine__AdoptFunctions *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__adopt_functions__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__AdoptFunctions *
        raftoral__engine__adopt_functions__unpack
@@ -223,40 +87,11 @@ Raftoral__Engine__AdoptFunctions *
      protobuf_c_message_unpack (&raftoral__engine__adopt_functions__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__adopt_functions__free_unpacked
-                     (Raftoral__Engine__AdoptFunctions *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__adopt_functions__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__former_run__init
                      (Raftoral__Engine__FormerRun         *message)
 {
   static const Raftoral__Engine__FormerRun init_value = RAFTORAL__ENGINE__FORMER_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__former_run__get_packed_size
-                     (const Raftoral__Engine__FormerRun *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__former_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__former_run__pack
-                     (const Raftoral__Engine__FormerRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__former_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__former_run__pack_to_buffer
-                     (const Raftoral__Engine__FormerRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__former_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__FormerRun *
        raftoral__engine__former_run__unpack
@@ -268,40 +103,11 @@ Raftoral__Engine__FormerRun *
      protobuf_c_message_unpack (&raftoral__engine__former_run__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__former_run__free_unpacked
-                     (Raftoral__Engine__FormerRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__former_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__raise_level__init
                      (Raftoral__Engine__RaiseLevel         *message)
 {
   static const Raftoral__Engine__RaiseLevel init_value = RAFTORAL__ENGINE__RAISE_LEVEL__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__raise_level__get_packed_size
-                     (const Raftoral__Engine__RaiseLevel *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__raise_level__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__raise_level__pack
-                     (const Raftoral__Engine__RaiseLevel *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__raise_level__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__raise_level__pack_to_buffer
-                     (const Raftoral__Engine__RaiseLevel *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__raise_level__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__RaiseLevel *
        raftoral__engine__raise_level__unpack
@@ -313,40 +119,11 @@ Raftoral__Engine__RaiseLevel *
      protobuf_c_message_unpack (&raftoral__engine__raise_level__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__raise_level__free_unpacked
-                     (Raftoral__Engine__RaiseLevel *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__raise_level__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__announce_query__init
                      (Raftoral__Engine__AnnounceQuery         *message)
 {
   static const Raftoral__Engine__AnnounceQuery init_value = RAFTORAL__ENGINE__ANNOUNCE_QUERY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__announce_query__get_packed_size
-                     (const Raftoral__Engine__AnnounceQuery *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__announce_query__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__announce_query__pack
-                     (const Raftoral__Engine__AnnounceQuery *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__announce_query__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__announce_query__pack_to_buffer
-                     (const Raftoral__Engine__AnnounceQuery *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__announce_query__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__AnnounceQuery *
        raftoral__engine__announce_query__unpack
@@ -358,40 +135,11 @@ Raftoral__Engine__AnnounceQuery *
      protobuf_c_message_unpack (&raftoral__engine__announce_query__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__announce_query__free_unpacked
-                     (Raftoral__Engine__AnnounceQuery *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__announce_query__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__machine_state__init
                      (Raftoral__Engine__MachineState         *message)
 {
   static const Raftoral__Engine__MachineState init_value = RAFTORAL__ENGINE__MACHINE_STATE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__machine_state__get_packed_size
-                     (const Raftoral__Engine__MachineState *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__machine_state__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__machine_state__pack
-                     (const Raftoral__Engine__MachineState *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__machine_state__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__machine_state__pack_to_buffer
-                     (const Raftoral__Engine__MachineState *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__machine_state__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__MachineState *
        raftoral__engine__machine_state__unpack
@@ -403,40 +151,11 @@ Raftoral__Engine__MachineState *
      protobuf_c_message_unpack (&raftoral__engine__machine_state__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__machine_state__free_unpacked
-                     (Raftoral__Engine__MachineState *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__machine_state__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__rewind__init
                      (Raftoral__Engine__Rewind         *message)
 {
   static const Raftoral__Engine__Rewind init_value = RAFTORAL__ENGINE__REWIND__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__rewind__get_packed_size
-                     (const Raftoral__Engine__Rewind *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__rewind__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__rewind__pack
-                     (const Raftoral__Engine__Rewind *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__rewind__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__rewind__pack_to_buffer
-                     (const Raftoral__Engine__Rewind *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__rewind__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__Rewind *
        raftoral__engine__rewind__unpack
@@ -448,40 +167,11 @@ Raftoral__Engine__Rewind *
      protobuf_c_message_unpack (&raftoral__engine__rewind__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__rewind__free_unpacked
-                     (Raftoral__Engine__Rewind *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__rewind__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__time_jump__init
                      (Raftoral__Engine__TimeJump         *message)
 {
   static const Raftoral__Engine__TimeJump init_value = RAFTORAL__ENGINE__TIME_JUMP__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__time_jump__get_packed_size
-                     (const Raftoral__Engine__TimeJump *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__time_jump__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__time_jump__pack
-                     (const Raftoral__Engine__TimeJump *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__time_jump__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__time_jump__pack_to_buffer
-                     (const Raftoral__Engine__TimeJump *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__time_jump__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__TimeJump *
        raftoral__engine__time_jump__unpack
@@ -493,40 +183,11 @@ Raftoral__Engine__TimeJump *
      protobuf_c_message_unpack (&raftoral__engine__time_jump__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__time_jump__free_unpacked
-                     (Raftoral__Engine__TimeJump *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__time_jump__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__registered_code__init
                      (Raftoral__Engine__RegisteredCode         *message)
 {
   static const Raftoral__Engine__RegisteredCode init_value = RAFTORAL__ENGINE__REGISTERED_CODE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__registered_code__get_packed_size
-                     (const Raftoral__Engine__RegisteredCode *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__registered_code__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__registered_code__pack
-                     (const Raftoral__Engine__RegisteredCode *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__registered_code__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__registered_code__pack_to_buffer
-                     (const Raftoral__Engine__RegisteredCode *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__registered_code__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__RegisteredCode *
        raftoral__engine__registered_code__unpack
@@ -538,40 +199,11 @@ Raftoral__Engine__RegisteredCode *
      protobuf_c_message_unpack (&raftoral__engine__registered_code__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__registered_code__free_unpacked
-                     (Raftoral__Engine__RegisteredCode *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__registered_code__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__announce_code__init
                      (Raftoral__Engine__AnnounceCode         *message)
 {
   static const Raftoral__Engine__AnnounceCode init_value = RAFTORAL__ENGINE__ANNOUNCE_CODE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__announce_code__get_packed_size
-                     (const Raftoral__Engine__AnnounceCode *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__announce_code__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__announce_code__pack
-                     (const Raftoral__Engine__AnnounceCode *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__announce_code__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__announce_code__pack_to_buffer
-                     (const Raftoral__Engine__AnnounceCode *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__announce_code__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__AnnounceCode *
        raftoral__engine__announce_code__unpack
@@ -583,40 +215,11 @@ Raftoral__Engine__AnnounceCode *
      protobuf_c_message_unpack (&raftoral__engine__announce_code__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__announce_code__free_unpacked
-                     (Raftoral__Engine__AnnounceCode *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__announce_code__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__stored_workers__init
                      (Raftoral__Engine__StoredWorkers         *message)
 {
   static const Raftoral__Engine__StoredWorkers init_value = RAFTORAL__ENGINE__STORED_WORKERS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__stored_workers__get_packed_size
-                     (const Raftoral__Engine__StoredWorkers *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__stored_workers__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__stored_workers__pack
-                     (const Raftoral__Engine__StoredWorkers *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__stored_workers__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__stored_workers__pack_to_buffer
-                     (const Raftoral__Engine__StoredWorkers *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__stored_workers__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__StoredWorkers *
        raftoral__engine__stored_workers__unpack
@@ -628,40 +231,11 @@ Raftoral__Engine__StoredWorkers *
      protobuf_c_message_unpack (&raftoral__engine__stored_workers__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__stored_workers__free_unpacked
-                     (Raftoral__Engine__StoredWorkers *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__stored_workers__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__queued_code__init
                      (Raftoral__Engine__QueuedCode         *message)
 {
   static const Raftoral__Engine__QueuedCode init_value = RAFTORAL__ENGINE__QUEUED_CODE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__queued_code__get_packed_size
-                     (const Raftoral__Engine__QueuedCode *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__queued_code__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__queued_code__pack
-                     (const Raftoral__Engine__QueuedCode *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__queued_code__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__queued_code__pack_to_buffer
-                     (const Raftoral__Engine__QueuedCode *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__queued_code__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__QueuedCode *
        raftoral__engine__queued_code__unpack
@@ -673,40 +247,11 @@ Raftoral__Engine__QueuedCode *
      protobuf_c_message_unpack (&raftoral__engine__queued_code__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__queued_code__free_unpacked
-                     (Raftoral__Engine__QueuedCode *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__queued_code__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__registered_worker__init
                      (Raftoral__Engine__RegisteredWorker         *message)
 {
   static const Raftoral__Engine__RegisteredWorker init_value = RAFTORAL__ENGINE__REGISTERED_WORKER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__registered_worker__get_packed_size
-                     (const Raftoral__Engine__RegisteredWorker *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__registered_worker__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__registered_worker__pack
-                     (const Raftoral__Engine__RegisteredWorker *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__registered_worker__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__registered_worker__pack_to_buffer
-                     (const Raftoral__Engine__RegisteredWorker *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__registered_worker__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__RegisteredWorker *
        raftoral__engine__registered_worker__unpack
@@ -718,40 +263,11 @@ Raftoral__Engine__RegisteredWorker *
      protobuf_c_message_unpack (&raftoral__engine__registered_worker__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__registered_worker__free_unpacked
-                     (Raftoral__Engine__RegisteredWorker *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__registered_worker__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__register_worker__init
                      (Raftoral__Engine__RegisterWorker         *message)
 {
   static const Raftoral__Engine__RegisterWorker init_value = RAFTORAL__ENGINE__REGISTER_WORKER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__register_worker__get_packed_size
-                     (const Raftoral__Engine__RegisterWorker *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__register_worker__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__register_worker__pack
-                     (const Raftoral__Engine__RegisterWorker *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__register_worker__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__register_worker__pack_to_buffer
-                     (const Raftoral__Engine__RegisterWorker *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__register_worker__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__RegisterWorker *
        raftoral__engine__register_worker__unpack
@@ -763,40 +279,11 @@ Raftoral__Engine__RegisterWorker *
      protobuf_c_message_unpack (&raftoral__engine__register_worker__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__register_worker__free_unpacked
-                     (Raftoral__Engine__RegisterWorker *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__register_worker__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__lead_workers__init
                      (Raftoral__Engine__LeadWorkers         *message)
 {
   static const Raftoral__Engine__LeadWorkers init_value = RAFTORAL__ENGINE__LEAD_WORKERS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__lead_workers__get_packed_size
-                     (const Raftoral__Engine__LeadWorkers *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__lead_workers__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__lead_workers__pack
-                     (const Raftoral__Engine__LeadWorkers *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__lead_workers__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__lead_workers__pack_to_buffer
-                     (const Raftoral__Engine__LeadWorkers *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__lead_workers__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__LeadWorkers *
        raftoral__engine__lead_workers__unpack
@@ -808,40 +295,11 @@ Raftoral__Engine__LeadWorkers *
      protobuf_c_message_unpack (&raftoral__engine__lead_workers__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__lead_workers__free_unpacked
-                     (Raftoral__Engine__LeadWorkers *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__lead_workers__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__end_worker__init
                      (Raftoral__Engine__EndWorker         *message)
 {
   static const Raftoral__Engine__EndWorker init_value = RAFTORAL__ENGINE__END_WORKER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__end_worker__get_packed_size
-                     (const Raftoral__Engine__EndWorker *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_worker__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__end_worker__pack
-                     (const Raftoral__Engine__EndWorker *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_worker__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__end_worker__pack_to_buffer
-                     (const Raftoral__Engine__EndWorker *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_worker__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__EndWorker *
        raftoral__engine__end_worker__unpack
@@ -853,40 +311,11 @@ Raftoral__Engine__EndWorker *
      protobuf_c_message_unpack (&raftoral__engine__end_worker__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__end_worker__free_unpacked
-                     (Raftoral__Engine__EndWorker *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__end_worker__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__forget_worker__init
                      (Raftoral__Engine__ForgetWorker         *message)
 {
   static const Raftoral__Engine__ForgetWorker init_value = RAFTORAL__ENGINE__FORGET_WORKER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__forget_worker__get_packed_size
-                     (const Raftoral__Engine__ForgetWorker *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__forget_worker__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__forget_worker__pack
-                     (const Raftoral__Engine__ForgetWorker *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__forget_worker__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__forget_worker__pack_to_buffer
-                     (const Raftoral__Engine__ForgetWorker *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__forget_worker__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ForgetWorker *
        raftoral__engine__forget_worker__unpack
@@ -898,40 +327,11 @@ Raftoral__Engine__ForgetWorker *
      protobuf_c_message_unpack (&raftoral__engine__forget_worker__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__forget_worker__free_unpacked
-                     (Raftoral__Engine__ForgetWorker *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__forget_worker__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__move_run__init
                      (Raftoral__Engine__MoveRun         *message)
 {
   static const Raftoral__Engine__MoveRun init_value = RAFTORAL__ENGINE__MOVE_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__move_run__get_packed_size
-                     (const Raftoral__Engine__MoveRun *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__move_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__move_run__pack
-                     (const Raftoral__Engine__MoveRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__move_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__move_run__pack_to_buffer
-                     (const Raftoral__Engine__MoveRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__move_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__MoveRun *
        raftoral__engine__move_run__unpack
@@ -943,40 +343,11 @@ Raftoral__Engine__MoveRun *
      protobuf_c_message_unpack (&raftoral__engine__move_run__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__move_run__free_unpacked
-                     (Raftoral__Engine__MoveRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__move_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__split_group__init
                      (Raftoral__Engine__SplitGroup         *message)
 {
   static const Raftoral__Engine__SplitGroup init_value = RAFTORAL__ENGINE__SPLIT_GROUP__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__split_group__get_packed_size
-                     (const Raftoral__Engine__SplitGroup *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__split_group__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__split_group__pack
-                     (const Raftoral__Engine__SplitGroup *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__split_group__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__split_group__pack_to_buffer
-                     (const Raftoral__Engine__SplitGroup *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__split_group__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__SplitGroup *
        raftoral__engine__split_group__unpack
@@ -988,40 +359,11 @@ Raftoral__Engine__SplitGroup *
      protobuf_c_message_unpack (&raftoral__engine__split_group__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__split_group__free_unpacked
-                     (Raftoral__Engine__SplitGroup *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__split_group__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__end_split__init
                      (Raftoral__Engine__EndSplit         *message)
 {
   static const Raftoral__Engine__EndSplit init_value = RAFTORAL__ENGINE__END_SPLIT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__end_split__get_packed_size
-                     (const Raftoral__Engine__EndSplit *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_split__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__end_split__pack
-                     (const Raftoral__Engine__EndSplit *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_split__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__end_split__pack_to_buffer
-                     (const Raftoral__Engine__EndSplit *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_split__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__EndSplit *
        raftoral__engine__end_split__unpack
@@ -1033,40 +375,11 @@ Raftoral__Engine__EndSplit *
      protobuf_c_message_unpack (&raftoral__engine__end_split__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__end_split__free_unpacked
-                     (Raftoral__Engine__EndSplit *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__end_split__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__drop_strays__init
                      (Raftoral__Engine__DropStrays         *message)
 {
   static const Raftoral__Engine__DropStrays init_value = RAFTORAL__ENGINE__DROP_STRAYS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__drop_strays__get_packed_size
-                     (const Raftoral__Engine__DropStrays *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__drop_strays__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__drop_strays__pack
-                     (const Raftoral__Engine__DropStrays *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__drop_strays__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__drop_strays__pack_to_buffer
-                     (const Raftoral__Engine__DropStrays *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__drop_strays__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DropStrays *
        raftoral__engine__drop_strays__unpack
@@ -1078,40 +391,11 @@ Raftoral__Engine__DropStrays *
      protobuf_c_message_unpack (&raftoral__engine__drop_strays__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__drop_strays__free_unpacked
-                     (Raftoral__Engine__DropStrays *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__drop_strays__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__split_record__init
                      (Raftoral__Engine__SplitRecord         *message)
 {
   static const Raftoral__Engine__SplitRecord init_value = RAFTORAL__ENGINE__SPLIT_RECORD__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__split_record__get_packed_size
-                     (const Raftoral__Engine__SplitRecord *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__split_record__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__split_record__pack
-                     (const Raftoral__Engine__SplitRecord *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__split_record__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__split_record__pack_to_buffer
-                     (const Raftoral__Engine__SplitRecord *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__split_record__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__SplitRecord *
        raftoral__engine__split_record__unpack
@@ -1123,40 +407,11 @@ Raftoral__Engine__SplitRecord *
      protobuf_c_message_unpack (&raftoral__engine__split_record__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__split_record__free_unpacked
-                     (Raftoral__Engine__SplitRecord *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__split_record__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__group_origin__init
                      (Raftoral__Engine__GroupOrigin         *message)
 {
   static const Raftoral__Engine__GroupOrigin init_value = RAFTORAL__ENGINE__GROUP_ORIGIN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__group_origin__get_packed_size
-                     (const Raftoral__Engine__GroupOrigin *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__group_origin__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__group_origin__pack
-                     (const Raftoral__Engine__GroupOrigin *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__group_origin__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__group_origin__pack_to_buffer
-                     (const Raftoral__Engine__GroupOrigin *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__group_origin__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__GroupOrigin *
        raftoral__engine__group_origin__unpack
@@ -1167,15 +422,6 @@ Raftoral__Engine__GroupOrigin *
   return (Raftoral__Engine__GroupOrigin *)
      protobuf_c_message_unpack (&raftoral__engine__group_origin__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__group_origin__free_unpacked
-                     (Raftoral__Engine__GroupOrigin *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__group_origin__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__engine__namespace_record__data_entry__init
                      (Raftoral__Engine__NamespaceRecord__DataEntry         *message)
@@ -1201,26 +447,6 @@ void   raftoral__engine__namespace_record__init
   static const Raftoral__Engine__NamespaceRecord init_value = RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__namespace_record__get_packed_size
-                     (const Raftoral__Engine__NamespaceRecord *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__namespace_record__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__namespace_record__pack
-                     (const Raftoral__Engine__NamespaceRecord *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__namespace_record__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__namespace_record__pack_to_buffer
-                     (const Raftoral__Engine__NamespaceRecord *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__namespace_record__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__NamespaceRecord *
        raftoral__engine__namespace_record__unpack
                      (ProtobufCAllocator  *allocator,
@@ -1231,40 +457,11 @@ Raftoral__Engine__NamespaceRecord *
      protobuf_c_message_unpack (&raftoral__engine__namespace_record__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__namespace_record__free_unpacked
-                     (Raftoral__Engine__NamespaceRecord *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__namespace_record__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__cold_storage__init
                      (Raftoral__Engine__ColdStorage         *message)
 {
   static const Raftoral__Engine__ColdStorage init_value = RAFTORAL__ENGINE__COLD_STORAGE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__cold_storage__get_packed_size
-                     (const Raftoral__Engine__ColdStorage *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__cold_storage__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__cold_storage__pack
-                     (const Raftoral__Engine__ColdStorage *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__cold_storage__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__cold_storage__pack_to_buffer
-                     (const Raftoral__Engine__ColdStorage *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__cold_storage__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ColdStorage *
        raftoral__engine__cold_storage__unpack
@@ -1276,40 +473,11 @@ Raftoral__Engine__ColdStorage *
      protobuf_c_message_unpack (&raftoral__engine__cold_storage__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__cold_storage__free_unpacked
-                     (Raftoral__Engine__ColdStorage *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__cold_storage__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__expire_runs__init
                      (Raftoral__Engine__ExpireRuns         *message)
 {
   static const Raftoral__Engine__ExpireRuns init_value = RAFTORAL__ENGINE__EXPIRE_RUNS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__expire_runs__get_packed_size
-                     (const Raftoral__Engine__ExpireRuns *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__expire_runs__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__expire_runs__pack
-                     (const Raftoral__Engine__ExpireRuns *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__expire_runs__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__expire_runs__pack_to_buffer
-                     (const Raftoral__Engine__ExpireRuns *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__expire_runs__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ExpireRuns *
        raftoral__engine__expire_runs__unpack
@@ -1321,40 +489,11 @@ Raftoral__Engine__ExpireRuns *
      protobuf_c_message_unpack (&raftoral__engine__expire_runs__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__expire_runs__free_unpacked
-                     (Raftoral__Engine__ExpireRuns *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__expire_runs__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__run_limits__init
                      (Raftoral__Engine__RunLimits         *message)
 {
   static const Raftoral__Engine__RunLimits init_value = RAFTORAL__ENGINE__RUN_LIMITS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__run_limits__get_packed_size
-                     (const Raftoral__Engine__RunLimits *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__run_limits__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__run_limits__pack
-                     (const Raftoral__Engine__RunLimits *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__run_limits__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__run_limits__pack_to_buffer
-                     (const Raftoral__Engine__RunLimits *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__run_limits__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__RunLimits *
        raftoral__engine__run_limits__unpack
@@ -1366,40 +505,11 @@ Raftoral__Engine__RunLimits *
      protobuf_c_message_unpack (&raftoral__engine__run_limits__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__run_limits__free_unpacked
-                     (Raftoral__Engine__RunLimits *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__run_limits__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__queue_settings__init
                      (Raftoral__Engine__QueueSettings         *message)
 {
   static const Raftoral__Engine__QueueSettings init_value = RAFTORAL__ENGINE__QUEUE_SETTINGS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__queue_settings__get_packed_size
-                     (const Raftoral__Engine__QueueSettings *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__queue_settings__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__queue_settings__pack
-                     (const Raftoral__Engine__QueueSettings *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__queue_settings__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__queue_settings__pack_to_buffer
-                     (const Raftoral__Engine__QueueSettings *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__queue_settings__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__QueueSettings *
        raftoral__engine__queue_settings__unpack
@@ -1411,40 +521,11 @@ Raftoral__Engine__QueueSettings *
      protobuf_c_message_unpack (&raftoral__engine__queue_settings__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__queue_settings__free_unpacked
-                     (Raftoral__Engine__QueueSettings *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__queue_settings__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__configure_queue__init
                      (Raftoral__Engine__ConfigureQueue         *message)
 {
   static const Raftoral__Engine__ConfigureQueue init_value = RAFTORAL__ENGINE__CONFIGURE_QUEUE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__configure_queue__get_packed_size
-                     (const Raftoral__Engine__ConfigureQueue *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__configure_queue__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__configure_queue__pack
-                     (const Raftoral__Engine__ConfigureQueue *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__configure_queue__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__configure_queue__pack_to_buffer
-                     (const Raftoral__Engine__ConfigureQueue *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__configure_queue__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ConfigureQueue *
        raftoral__engine__configure_queue__unpack
@@ -1456,40 +537,11 @@ Raftoral__Engine__ConfigureQueue *
      protobuf_c_message_unpack (&raftoral__engine__configure_queue__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__configure_queue__free_unpacked
-                     (Raftoral__Engine__ConfigureQueue *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__configure_queue__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__declaration__init
                      (Raftoral__Engine__Declaration         *message)
 {
   static const Raftoral__Engine__Declaration init_value = RAFTORAL__ENGINE__DECLARATION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__declaration__get_packed_size
-                     (const Raftoral__Engine__Declaration *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__declaration__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__declaration__pack
-                     (const Raftoral__Engine__Declaration *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__declaration__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__declaration__pack_to_buffer
-                     (const Raftoral__Engine__Declaration *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__declaration__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__Declaration *
        raftoral__engine__declaration__unpack
@@ -1501,40 +553,11 @@ Raftoral__Engine__Declaration *
      protobuf_c_message_unpack (&raftoral__engine__declaration__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__declaration__free_unpacked
-                     (Raftoral__Engine__Declaration *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__declaration__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__change_declaration__init
                      (Raftoral__Engine__ChangeDeclaration         *message)
 {
   static const Raftoral__Engine__ChangeDeclaration init_value = RAFTORAL__ENGINE__CHANGE_DECLARATION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__change_declaration__get_packed_size
-                     (const Raftoral__Engine__ChangeDeclaration *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_declaration__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__change_declaration__pack
-                     (const Raftoral__Engine__ChangeDeclaration *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_declaration__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__change_declaration__pack_to_buffer
-                     (const Raftoral__Engine__ChangeDeclaration *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_declaration__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ChangeDeclaration *
        raftoral__engine__change_declaration__unpack
@@ -1546,40 +569,11 @@ Raftoral__Engine__ChangeDeclaration *
      protobuf_c_message_unpack (&raftoral__engine__change_declaration__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__change_declaration__free_unpacked
-                     (Raftoral__Engine__ChangeDeclaration *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__change_declaration__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__slot__init
                      (Raftoral__Engine__Slot         *message)
 {
   static const Raftoral__Engine__Slot init_value = RAFTORAL__ENGINE__SLOT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__slot__get_packed_size
-                     (const Raftoral__Engine__Slot *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__slot__pack
-                     (const Raftoral__Engine__Slot *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__slot__pack_to_buffer
-                     (const Raftoral__Engine__Slot *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__Slot *
        raftoral__engine__slot__unpack
@@ -1591,40 +585,11 @@ Raftoral__Engine__Slot *
      protobuf_c_message_unpack (&raftoral__engine__slot__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__slot__free_unpacked
-                     (Raftoral__Engine__Slot *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__slot__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__lingering_attempt__init
                      (Raftoral__Engine__LingeringAttempt         *message)
 {
   static const Raftoral__Engine__LingeringAttempt init_value = RAFTORAL__ENGINE__LINGERING_ATTEMPT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__lingering_attempt__get_packed_size
-                     (const Raftoral__Engine__LingeringAttempt *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__lingering_attempt__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__lingering_attempt__pack
-                     (const Raftoral__Engine__LingeringAttempt *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__lingering_attempt__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__lingering_attempt__pack_to_buffer
-                     (const Raftoral__Engine__LingeringAttempt *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__lingering_attempt__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__LingeringAttempt *
        raftoral__engine__lingering_attempt__unpack
@@ -1636,40 +601,11 @@ Raftoral__Engine__LingeringAttempt *
      protobuf_c_message_unpack (&raftoral__engine__lingering_attempt__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__lingering_attempt__free_unpacked
-                     (Raftoral__Engine__LingeringAttempt *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__lingering_attempt__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__slot_loan__init
                      (Raftoral__Engine__SlotLoan         *message)
 {
   static const Raftoral__Engine__SlotLoan init_value = RAFTORAL__ENGINE__SLOT_LOAN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__slot_loan__get_packed_size
-                     (const Raftoral__Engine__SlotLoan *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot_loan__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__slot_loan__pack
-                     (const Raftoral__Engine__SlotLoan *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot_loan__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__slot_loan__pack_to_buffer
-                     (const Raftoral__Engine__SlotLoan *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__slot_loan__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__SlotLoan *
        raftoral__engine__slot_loan__unpack
@@ -1681,40 +617,11 @@ Raftoral__Engine__SlotLoan *
      protobuf_c_message_unpack (&raftoral__engine__slot_loan__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__slot_loan__free_unpacked
-                     (Raftoral__Engine__SlotLoan *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__slot_loan__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__admit_run__init
                      (Raftoral__Engine__AdmitRun         *message)
 {
   static const Raftoral__Engine__AdmitRun init_value = RAFTORAL__ENGINE__ADMIT_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__admit_run__get_packed_size
-                     (const Raftoral__Engine__AdmitRun *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__admit_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__admit_run__pack
-                     (const Raftoral__Engine__AdmitRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__admit_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__admit_run__pack_to_buffer
-                     (const Raftoral__Engine__AdmitRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__admit_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__AdmitRun *
        raftoral__engine__admit_run__unpack
@@ -1726,40 +633,11 @@ Raftoral__Engine__AdmitRun *
      protobuf_c_message_unpack (&raftoral__engine__admit_run__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__admit_run__free_unpacked
-                     (Raftoral__Engine__AdmitRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__admit_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__admit_step__init
                      (Raftoral__Engine__AdmitStep         *message)
 {
   static const Raftoral__Engine__AdmitStep init_value = RAFTORAL__ENGINE__ADMIT_STEP__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__admit_step__get_packed_size
-                     (const Raftoral__Engine__AdmitStep *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__admit_step__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__admit_step__pack
-                     (const Raftoral__Engine__AdmitStep *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__admit_step__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__admit_step__pack_to_buffer
-                     (const Raftoral__Engine__AdmitStep *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__admit_step__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__AdmitStep *
        raftoral__engine__admit_step__unpack
@@ -1771,40 +649,11 @@ Raftoral__Engine__AdmitStep *
      protobuf_c_message_unpack (&raftoral__engine__admit_step__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__admit_step__free_unpacked
-                     (Raftoral__Engine__AdmitStep *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__admit_step__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__end_count__init
                      (Raftoral__Engine__EndCount         *message)
 {
   static const Raftoral__Engine__EndCount init_value = RAFTORAL__ENGINE__END_COUNT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__end_count__get_packed_size
-                     (const Raftoral__Engine__EndCount *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_count__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__end_count__pack
-                     (const Raftoral__Engine__EndCount *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_count__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__end_count__pack_to_buffer
-                     (const Raftoral__Engine__EndCount *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_count__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__EndCount *
        raftoral__engine__end_count__unpack
@@ -1816,40 +665,11 @@ Raftoral__Engine__EndCount *
      protobuf_c_message_unpack (&raftoral__engine__end_count__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__end_count__free_unpacked
-                     (Raftoral__Engine__EndCount *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__end_count__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__change_deployment__init
                      (Raftoral__Engine__ChangeDeployment         *message)
 {
   static const Raftoral__Engine__ChangeDeployment init_value = RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__change_deployment__get_packed_size
-                     (const Raftoral__Engine__ChangeDeployment *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_deployment__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__change_deployment__pack
-                     (const Raftoral__Engine__ChangeDeployment *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_deployment__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__change_deployment__pack_to_buffer
-                     (const Raftoral__Engine__ChangeDeployment *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_deployment__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ChangeDeployment *
        raftoral__engine__change_deployment__unpack
@@ -1861,40 +681,11 @@ Raftoral__Engine__ChangeDeployment *
      protobuf_c_message_unpack (&raftoral__engine__change_deployment__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__change_deployment__free_unpacked
-                     (Raftoral__Engine__ChangeDeployment *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__change_deployment__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__copy_settings__init
                      (Raftoral__Engine__CopySettings         *message)
 {
   static const Raftoral__Engine__CopySettings init_value = RAFTORAL__ENGINE__COPY_SETTINGS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__copy_settings__get_packed_size
-                     (const Raftoral__Engine__CopySettings *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__copy_settings__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__copy_settings__pack
-                     (const Raftoral__Engine__CopySettings *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__copy_settings__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__copy_settings__pack_to_buffer
-                     (const Raftoral__Engine__CopySettings *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__copy_settings__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__CopySettings *
        raftoral__engine__copy_settings__unpack
@@ -1906,40 +697,11 @@ Raftoral__Engine__CopySettings *
      protobuf_c_message_unpack (&raftoral__engine__copy_settings__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__copy_settings__free_unpacked
-                     (Raftoral__Engine__CopySettings *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__copy_settings__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__join_version__init
                      (Raftoral__Engine__JoinVersion         *message)
 {
   static const Raftoral__Engine__JoinVersion init_value = RAFTORAL__ENGINE__JOIN_VERSION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__join_version__get_packed_size
-                     (const Raftoral__Engine__JoinVersion *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__join_version__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__join_version__pack
-                     (const Raftoral__Engine__JoinVersion *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__join_version__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__join_version__pack_to_buffer
-                     (const Raftoral__Engine__JoinVersion *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__join_version__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__JoinVersion *
        raftoral__engine__join_version__unpack
@@ -1951,40 +713,11 @@ Raftoral__Engine__JoinVersion *
      protobuf_c_message_unpack (&raftoral__engine__join_version__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__join_version__free_unpacked
-                     (Raftoral__Engine__JoinVersion *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__join_version__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__change_run_options__init
                      (Raftoral__Engine__ChangeRunOptions         *message)
 {
   static const Raftoral__Engine__ChangeRunOptions init_value = RAFTORAL__ENGINE__CHANGE_RUN_OPTIONS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__change_run_options__get_packed_size
-                     (const Raftoral__Engine__ChangeRunOptions *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_run_options__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__change_run_options__pack
-                     (const Raftoral__Engine__ChangeRunOptions *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_run_options__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__change_run_options__pack_to_buffer
-                     (const Raftoral__Engine__ChangeRunOptions *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_run_options__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ChangeRunOptions *
        raftoral__engine__change_run_options__unpack
@@ -1996,40 +729,11 @@ Raftoral__Engine__ChangeRunOptions *
      protobuf_c_message_unpack (&raftoral__engine__change_run_options__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__change_run_options__free_unpacked
-                     (Raftoral__Engine__ChangeRunOptions *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__change_run_options__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__batch_job__init
                      (Raftoral__Engine__BatchJob         *message)
 {
   static const Raftoral__Engine__BatchJob init_value = RAFTORAL__ENGINE__BATCH_JOB__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__batch_job__get_packed_size
-                     (const Raftoral__Engine__BatchJob *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_job__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__batch_job__pack
-                     (const Raftoral__Engine__BatchJob *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_job__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__batch_job__pack_to_buffer
-                     (const Raftoral__Engine__BatchJob *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_job__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__BatchJob *
        raftoral__engine__batch_job__unpack
@@ -2041,40 +745,11 @@ Raftoral__Engine__BatchJob *
      protobuf_c_message_unpack (&raftoral__engine__batch_job__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__batch_job__free_unpacked
-                     (Raftoral__Engine__BatchJob *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__batch_job__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__batch_part__init
                      (Raftoral__Engine__BatchPart         *message)
 {
   static const Raftoral__Engine__BatchPart init_value = RAFTORAL__ENGINE__BATCH_PART__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__batch_part__get_packed_size
-                     (const Raftoral__Engine__BatchPart *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_part__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__batch_part__pack
-                     (const Raftoral__Engine__BatchPart *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_part__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__batch_part__pack_to_buffer
-                     (const Raftoral__Engine__BatchPart *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_part__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__BatchPart *
        raftoral__engine__batch_part__unpack
@@ -2086,40 +761,11 @@ Raftoral__Engine__BatchPart *
      protobuf_c_message_unpack (&raftoral__engine__batch_part__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__batch_part__free_unpacked
-                     (Raftoral__Engine__BatchPart *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__batch_part__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__batch_progress__init
                      (Raftoral__Engine__BatchProgress         *message)
 {
   static const Raftoral__Engine__BatchProgress init_value = RAFTORAL__ENGINE__BATCH_PROGRESS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__batch_progress__get_packed_size
-                     (const Raftoral__Engine__BatchProgress *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_progress__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__batch_progress__pack
-                     (const Raftoral__Engine__BatchProgress *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_progress__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__batch_progress__pack_to_buffer
-                     (const Raftoral__Engine__BatchProgress *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_progress__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__BatchProgress *
        raftoral__engine__batch_progress__unpack
@@ -2131,40 +777,11 @@ Raftoral__Engine__BatchProgress *
      protobuf_c_message_unpack (&raftoral__engine__batch_progress__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__batch_progress__free_unpacked
-                     (Raftoral__Engine__BatchProgress *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__batch_progress__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__batch_variant__init
                      (Raftoral__Engine__BatchVariant         *message)
 {
   static const Raftoral__Engine__BatchVariant init_value = RAFTORAL__ENGINE__BATCH_VARIANT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__batch_variant__get_packed_size
-                     (const Raftoral__Engine__BatchVariant *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_variant__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__batch_variant__pack
-                     (const Raftoral__Engine__BatchVariant *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_variant__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__batch_variant__pack_to_buffer
-                     (const Raftoral__Engine__BatchVariant *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_variant__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__BatchVariant *
        raftoral__engine__batch_variant__unpack
@@ -2176,40 +793,11 @@ Raftoral__Engine__BatchVariant *
      protobuf_c_message_unpack (&raftoral__engine__batch_variant__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__batch_variant__free_unpacked
-                     (Raftoral__Engine__BatchVariant *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__batch_variant__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__batch_selection__init
                      (Raftoral__Engine__BatchSelection         *message)
 {
   static const Raftoral__Engine__BatchSelection init_value = RAFTORAL__ENGINE__BATCH_SELECTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__batch_selection__get_packed_size
-                     (const Raftoral__Engine__BatchSelection *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_selection__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__batch_selection__pack
-                     (const Raftoral__Engine__BatchSelection *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_selection__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__batch_selection__pack_to_buffer
-                     (const Raftoral__Engine__BatchSelection *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_selection__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__BatchSelection *
        raftoral__engine__batch_selection__unpack
@@ -2221,40 +809,11 @@ Raftoral__Engine__BatchSelection *
      protobuf_c_message_unpack (&raftoral__engine__batch_selection__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__batch_selection__free_unpacked
-                     (Raftoral__Engine__BatchSelection *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__batch_selection__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__confirmed_runs__init
                      (Raftoral__Engine__ConfirmedRuns         *message)
 {
   static const Raftoral__Engine__ConfirmedRuns init_value = RAFTORAL__ENGINE__CONFIRMED_RUNS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__confirmed_runs__get_packed_size
-                     (const Raftoral__Engine__ConfirmedRuns *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__confirmed_runs__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__confirmed_runs__pack
-                     (const Raftoral__Engine__ConfirmedRuns *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__confirmed_runs__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__confirmed_runs__pack_to_buffer
-                     (const Raftoral__Engine__ConfirmedRuns *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__confirmed_runs__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ConfirmedRuns *
        raftoral__engine__confirmed_runs__unpack
@@ -2266,40 +825,11 @@ Raftoral__Engine__ConfirmedRuns *
      protobuf_c_message_unpack (&raftoral__engine__confirmed_runs__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__confirmed_runs__free_unpacked
-                     (Raftoral__Engine__ConfirmedRuns *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__confirmed_runs__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__start_batch__init
                      (Raftoral__Engine__StartBatch         *message)
 {
   static const Raftoral__Engine__StartBatch init_value = RAFTORAL__ENGINE__START_BATCH__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__start_batch__get_packed_size
-                     (const Raftoral__Engine__StartBatch *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_batch__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__start_batch__pack
-                     (const Raftoral__Engine__StartBatch *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_batch__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__start_batch__pack_to_buffer
-                     (const Raftoral__Engine__StartBatch *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_batch__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__StartBatch *
        raftoral__engine__start_batch__unpack
@@ -2311,40 +841,11 @@ Raftoral__Engine__StartBatch *
      protobuf_c_message_unpack (&raftoral__engine__start_batch__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__start_batch__free_unpacked
-                     (Raftoral__Engine__StartBatch *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__start_batch__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__batch_step__init
                      (Raftoral__Engine__BatchStep         *message)
 {
   static const Raftoral__Engine__BatchStep init_value = RAFTORAL__ENGINE__BATCH_STEP__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__batch_step__get_packed_size
-                     (const Raftoral__Engine__BatchStep *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_step__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__batch_step__pack
-                     (const Raftoral__Engine__BatchStep *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_step__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__batch_step__pack_to_buffer
-                     (const Raftoral__Engine__BatchStep *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__batch_step__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__BatchStep *
        raftoral__engine__batch_step__unpack
@@ -2356,40 +857,11 @@ Raftoral__Engine__BatchStep *
      protobuf_c_message_unpack (&raftoral__engine__batch_step__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__batch_step__free_unpacked
-                     (Raftoral__Engine__BatchStep *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__batch_step__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__end_batch__init
                      (Raftoral__Engine__EndBatch         *message)
 {
   static const Raftoral__Engine__EndBatch init_value = RAFTORAL__ENGINE__END_BATCH__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__end_batch__get_packed_size
-                     (const Raftoral__Engine__EndBatch *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_batch__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__end_batch__pack
-                     (const Raftoral__Engine__EndBatch *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_batch__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__end_batch__pack_to_buffer
-                     (const Raftoral__Engine__EndBatch *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_batch__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__EndBatch *
        raftoral__engine__end_batch__unpack
@@ -2401,40 +873,11 @@ Raftoral__Engine__EndBatch *
      protobuf_c_message_unpack (&raftoral__engine__end_batch__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__end_batch__free_unpacked
-                     (Raftoral__Engine__EndBatch *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__end_batch__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__register_namespace__init
                      (Raftoral__Engine__RegisterNamespace         *message)
 {
   static const Raftoral__Engine__RegisterNamespace init_value = RAFTORAL__ENGINE__REGISTER_NAMESPACE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__register_namespace__get_packed_size
-                     (const Raftoral__Engine__RegisterNamespace *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__register_namespace__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__register_namespace__pack
-                     (const Raftoral__Engine__RegisterNamespace *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__register_namespace__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__register_namespace__pack_to_buffer
-                     (const Raftoral__Engine__RegisterNamespace *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__register_namespace__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__RegisterNamespace *
        raftoral__engine__register_namespace__unpack
@@ -2446,40 +889,11 @@ Raftoral__Engine__RegisterNamespace *
      protobuf_c_message_unpack (&raftoral__engine__register_namespace__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__register_namespace__free_unpacked
-                     (Raftoral__Engine__RegisterNamespace *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__register_namespace__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__change_registry__init
                      (Raftoral__Engine__ChangeRegistry         *message)
 {
   static const Raftoral__Engine__ChangeRegistry init_value = RAFTORAL__ENGINE__CHANGE_REGISTRY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__change_registry__get_packed_size
-                     (const Raftoral__Engine__ChangeRegistry *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_registry__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__change_registry__pack
-                     (const Raftoral__Engine__ChangeRegistry *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_registry__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__change_registry__pack_to_buffer
-                     (const Raftoral__Engine__ChangeRegistry *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_registry__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ChangeRegistry *
        raftoral__engine__change_registry__unpack
@@ -2490,15 +904,6 @@ Raftoral__Engine__ChangeRegistry *
   return (Raftoral__Engine__ChangeRegistry *)
      protobuf_c_message_unpack (&raftoral__engine__change_registry__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__change_registry__free_unpacked
-                     (Raftoral__Engine__ChangeRegistry *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__change_registry__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__engine__update_namespace__data_entry__init
                      (Raftoral__Engine__UpdateNamespace__DataEntry         *message)
@@ -2512,26 +917,6 @@ void   raftoral__engine__update_namespace__init
   static const Raftoral__Engine__UpdateNamespace init_value = RAFTORAL__ENGINE__UPDATE_NAMESPACE__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__update_namespace__get_packed_size
-                     (const Raftoral__Engine__UpdateNamespace *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__update_namespace__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__update_namespace__pack
-                     (const Raftoral__Engine__UpdateNamespace *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__update_namespace__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__update_namespace__pack_to_buffer
-                     (const Raftoral__Engine__UpdateNamespace *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__update_namespace__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__UpdateNamespace *
        raftoral__engine__update_namespace__unpack
                      (ProtobufCAllocator  *allocator,
@@ -2541,15 +926,6 @@ Raftoral__Engine__UpdateNamespace *
   return (Raftoral__Engine__UpdateNamespace *)
      protobuf_c_message_unpack (&raftoral__engine__update_namespace__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__update_namespace__free_unpacked
-                     (Raftoral__Engine__UpdateNamespace *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__update_namespace__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__engine__limit_namespace__limits_entry__init
                      (Raftoral__Engine__LimitNamespace__LimitsEntry         *message)
@@ -2563,26 +939,6 @@ void   raftoral__engine__limit_namespace__init
   static const Raftoral__Engine__LimitNamespace init_value = RAFTORAL__ENGINE__LIMIT_NAMESPACE__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__limit_namespace__get_packed_size
-                     (const Raftoral__Engine__LimitNamespace *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__limit_namespace__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__limit_namespace__pack
-                     (const Raftoral__Engine__LimitNamespace *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__limit_namespace__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__limit_namespace__pack_to_buffer
-                     (const Raftoral__Engine__LimitNamespace *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__limit_namespace__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__LimitNamespace *
        raftoral__engine__limit_namespace__unpack
                      (ProtobufCAllocator  *allocator,
@@ -2593,40 +949,11 @@ Raftoral__Engine__LimitNamespace *
      protobuf_c_message_unpack (&raftoral__engine__limit_namespace__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__limit_namespace__free_unpacked
-                     (Raftoral__Engine__LimitNamespace *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__limit_namespace__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__delete_namespace__init
                      (Raftoral__Engine__DeleteNamespace         *message)
 {
   static const Raftoral__Engine__DeleteNamespace init_value = RAFTORAL__ENGINE__DELETE_NAMESPACE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__delete_namespace__get_packed_size
-                     (const Raftoral__Engine__DeleteNamespace *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_namespace__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__delete_namespace__pack
-                     (const Raftoral__Engine__DeleteNamespace *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_namespace__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__delete_namespace__pack_to_buffer
-                     (const Raftoral__Engine__DeleteNamespace *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_namespace__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DeleteNamespace *
        raftoral__engine__delete_namespace__unpack
@@ -2638,40 +965,11 @@ Raftoral__Engine__DeleteNamespace *
      protobuf_c_message_unpack (&raftoral__engine__delete_namespace__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__delete_namespace__free_unpacked
-                     (Raftoral__Engine__DeleteNamespace *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__delete_namespace__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__delete_execution__init
                      (Raftoral__Engine__DeleteExecution         *message)
 {
   static const Raftoral__Engine__DeleteExecution init_value = RAFTORAL__ENGINE__DELETE_EXECUTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__delete_execution__get_packed_size
-                     (const Raftoral__Engine__DeleteExecution *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_execution__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__delete_execution__pack
-                     (const Raftoral__Engine__DeleteExecution *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_execution__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__delete_execution__pack_to_buffer
-                     (const Raftoral__Engine__DeleteExecution *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_execution__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DeleteExecution *
        raftoral__engine__delete_execution__unpack
@@ -2683,40 +981,11 @@ Raftoral__Engine__DeleteExecution *
      protobuf_c_message_unpack (&raftoral__engine__delete_execution__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__delete_execution__free_unpacked
-                     (Raftoral__Engine__DeleteExecution *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__delete_execution__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__park_function__init
                      (Raftoral__Engine__ParkFunction         *message)
 {
   static const Raftoral__Engine__ParkFunction init_value = RAFTORAL__ENGINE__PARK_FUNCTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__park_function__get_packed_size
-                     (const Raftoral__Engine__ParkFunction *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__park_function__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__park_function__pack
-                     (const Raftoral__Engine__ParkFunction *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__park_function__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__park_function__pack_to_buffer
-                     (const Raftoral__Engine__ParkFunction *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__park_function__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ParkFunction *
        raftoral__engine__park_function__unpack
@@ -2728,40 +997,11 @@ Raftoral__Engine__ParkFunction *
      protobuf_c_message_unpack (&raftoral__engine__park_function__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__park_function__free_unpacked
-                     (Raftoral__Engine__ParkFunction *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__park_function__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__report_trouble__init
                      (Raftoral__Engine__ReportTrouble         *message)
 {
   static const Raftoral__Engine__ReportTrouble init_value = RAFTORAL__ENGINE__REPORT_TROUBLE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__report_trouble__get_packed_size
-                     (const Raftoral__Engine__ReportTrouble *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__report_trouble__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__report_trouble__pack
-                     (const Raftoral__Engine__ReportTrouble *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__report_trouble__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__report_trouble__pack_to_buffer
-                     (const Raftoral__Engine__ReportTrouble *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__report_trouble__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ReportTrouble *
        raftoral__engine__report_trouble__unpack
@@ -2773,40 +1013,11 @@ Raftoral__Engine__ReportTrouble *
      protobuf_c_message_unpack (&raftoral__engine__report_trouble__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__report_trouble__free_unpacked
-                     (Raftoral__Engine__ReportTrouble *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__report_trouble__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__list_position__init
                      (Raftoral__Engine__ListPosition         *message)
 {
   static const Raftoral__Engine__ListPosition init_value = RAFTORAL__ENGINE__LIST_POSITION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__list_position__get_packed_size
-                     (const Raftoral__Engine__ListPosition *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__list_position__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__list_position__pack
-                     (const Raftoral__Engine__ListPosition *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__list_position__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__list_position__pack_to_buffer
-                     (const Raftoral__Engine__ListPosition *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__list_position__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ListPosition *
        raftoral__engine__list_position__unpack
@@ -2818,40 +1029,11 @@ Raftoral__Engine__ListPosition *
      protobuf_c_message_unpack (&raftoral__engine__list_position__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__list_position__free_unpacked
-                     (Raftoral__Engine__ListPosition *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__list_position__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__forget_update__init
                      (Raftoral__Engine__ForgetUpdate         *message)
 {
   static const Raftoral__Engine__ForgetUpdate init_value = RAFTORAL__ENGINE__FORGET_UPDATE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__forget_update__get_packed_size
-                     (const Raftoral__Engine__ForgetUpdate *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__forget_update__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__forget_update__pack
-                     (const Raftoral__Engine__ForgetUpdate *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__forget_update__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__forget_update__pack_to_buffer
-                     (const Raftoral__Engine__ForgetUpdate *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__forget_update__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ForgetUpdate *
        raftoral__engine__forget_update__unpack
@@ -2863,40 +1045,11 @@ Raftoral__Engine__ForgetUpdate *
      protobuf_c_message_unpack (&raftoral__engine__forget_update__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__forget_update__free_unpacked
-                     (Raftoral__Engine__ForgetUpdate *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__forget_update__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__earlier_update__init
                      (Raftoral__Engine__EarlierUpdate         *message)
 {
   static const Raftoral__Engine__EarlierUpdate init_value = RAFTORAL__ENGINE__EARLIER_UPDATE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__earlier_update__get_packed_size
-                     (const Raftoral__Engine__EarlierUpdate *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__earlier_update__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__earlier_update__pack
-                     (const Raftoral__Engine__EarlierUpdate *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__earlier_update__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__earlier_update__pack_to_buffer
-                     (const Raftoral__Engine__EarlierUpdate *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__earlier_update__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__EarlierUpdate *
        raftoral__engine__earlier_update__unpack
@@ -2908,40 +1061,11 @@ Raftoral__Engine__EarlierUpdate *
      protobuf_c_message_unpack (&raftoral__engine__earlier_update__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__earlier_update__free_unpacked
-                     (Raftoral__Engine__EarlierUpdate *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__earlier_update__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__chosen_ids__init
                      (Raftoral__Engine__ChosenIDs         *message)
 {
   static const Raftoral__Engine__ChosenIDs init_value = RAFTORAL__ENGINE__CHOSEN_IDS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__chosen_ids__get_packed_size
-                     (const Raftoral__Engine__ChosenIDs *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__chosen_ids__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__chosen_ids__pack
-                     (const Raftoral__Engine__ChosenIDs *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__chosen_ids__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__chosen_ids__pack_to_buffer
-                     (const Raftoral__Engine__ChosenIDs *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__chosen_ids__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ChosenIDs *
        raftoral__engine__chosen_ids__unpack
@@ -2953,40 +1077,11 @@ Raftoral__Engine__ChosenIDs *
      protobuf_c_message_unpack (&raftoral__engine__chosen_ids__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__chosen_ids__free_unpacked
-                     (Raftoral__Engine__ChosenIDs *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__chosen_ids__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__earlier_ids__init
                      (Raftoral__Engine__EarlierIDs         *message)
 {
   static const Raftoral__Engine__EarlierIDs init_value = RAFTORAL__ENGINE__EARLIER_IDS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__earlier_ids__get_packed_size
-                     (const Raftoral__Engine__EarlierIDs *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__earlier_ids__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__earlier_ids__pack
-                     (const Raftoral__Engine__EarlierIDs *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__earlier_ids__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__earlier_ids__pack_to_buffer
-                     (const Raftoral__Engine__EarlierIDs *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__earlier_ids__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__EarlierIDs *
        raftoral__engine__earlier_ids__unpack
@@ -2998,40 +1093,11 @@ Raftoral__Engine__EarlierIDs *
      protobuf_c_message_unpack (&raftoral__engine__earlier_ids__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__earlier_ids__free_unpacked
-                     (Raftoral__Engine__EarlierIDs *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__earlier_ids__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__start_digest__init
                      (Raftoral__Engine__StartDigest         *message)
 {
   static const Raftoral__Engine__StartDigest init_value = RAFTORAL__ENGINE__START_DIGEST__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__start_digest__get_packed_size
-                     (const Raftoral__Engine__StartDigest *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_digest__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__start_digest__pack
-                     (const Raftoral__Engine__StartDigest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_digest__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__start_digest__pack_to_buffer
-                     (const Raftoral__Engine__StartDigest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_digest__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__StartDigest *
        raftoral__engine__start_digest__unpack
@@ -3043,40 +1109,11 @@ Raftoral__Engine__StartDigest *
      protobuf_c_message_unpack (&raftoral__engine__start_digest__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__start_digest__free_unpacked
-                     (Raftoral__Engine__StartDigest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__start_digest__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__update_execution__init
                      (Raftoral__Engine__UpdateExecution         *message)
 {
   static const Raftoral__Engine__UpdateExecution init_value = RAFTORAL__ENGINE__UPDATE_EXECUTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__update_execution__get_packed_size
-                     (const Raftoral__Engine__UpdateExecution *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__update_execution__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__update_execution__pack
-                     (const Raftoral__Engine__UpdateExecution *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__update_execution__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__update_execution__pack_to_buffer
-                     (const Raftoral__Engine__UpdateExecution *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__update_execution__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__UpdateExecution *
        raftoral__engine__update_execution__unpack
@@ -3087,15 +1124,6 @@ Raftoral__Engine__UpdateExecution *
   return (Raftoral__Engine__UpdateExecution *)
      protobuf_c_message_unpack (&raftoral__engine__update_execution__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__update_execution__free_unpacked
-                     (Raftoral__Engine__UpdateExecution *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__update_execution__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__engine__reset_execution__last_child_runs_entry__init
                      (Raftoral__Engine__ResetExecution__LastChildRunsEntry         *message)
@@ -3109,26 +1137,6 @@ void   raftoral__engine__reset_execution__init
   static const Raftoral__Engine__ResetExecution init_value = RAFTORAL__ENGINE__RESET_EXECUTION__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__reset_execution__get_packed_size
-                     (const Raftoral__Engine__ResetExecution *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__reset_execution__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__reset_execution__pack
-                     (const Raftoral__Engine__ResetExecution *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__reset_execution__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__reset_execution__pack_to_buffer
-                     (const Raftoral__Engine__ResetExecution *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__reset_execution__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__ResetExecution *
        raftoral__engine__reset_execution__unpack
                      (ProtobufCAllocator  *allocator,
@@ -3139,40 +1147,11 @@ Raftoral__Engine__ResetExecution *
      protobuf_c_message_unpack (&raftoral__engine__reset_execution__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__reset_execution__free_unpacked
-                     (Raftoral__Engine__ResetExecution *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__reset_execution__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__repair__init
                      (Raftoral__Engine__Repair         *message)
 {
   static const Raftoral__Engine__Repair init_value = RAFTORAL__ENGINE__REPAIR__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__repair__get_packed_size
-                     (const Raftoral__Engine__Repair *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__repair__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__repair__pack
-                     (const Raftoral__Engine__Repair *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__repair__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__repair__pack_to_buffer
-                     (const Raftoral__Engine__Repair *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__repair__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__Repair *
        raftoral__engine__repair__unpack
@@ -3184,40 +1163,11 @@ Raftoral__Engine__Repair *
      protobuf_c_message_unpack (&raftoral__engine__repair__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__repair__free_unpacked
-                     (Raftoral__Engine__Repair *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__repair__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__dismiss_failure__init
                      (Raftoral__Engine__DismissFailure         *message)
 {
   static const Raftoral__Engine__DismissFailure init_value = RAFTORAL__ENGINE__DISMISS_FAILURE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__dismiss_failure__get_packed_size
-                     (const Raftoral__Engine__DismissFailure *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__dismiss_failure__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__dismiss_failure__pack
-                     (const Raftoral__Engine__DismissFailure *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__dismiss_failure__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__dismiss_failure__pack_to_buffer
-                     (const Raftoral__Engine__DismissFailure *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__dismiss_failure__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DismissFailure *
        raftoral__engine__dismiss_failure__unpack
@@ -3229,40 +1179,11 @@ Raftoral__Engine__DismissFailure *
      protobuf_c_message_unpack (&raftoral__engine__dismiss_failure__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__dismiss_failure__free_unpacked
-                     (Raftoral__Engine__DismissFailure *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__dismiss_failure__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__judge_failure__init
                      (Raftoral__Engine__JudgeFailure         *message)
 {
   static const Raftoral__Engine__JudgeFailure init_value = RAFTORAL__ENGINE__JUDGE_FAILURE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__judge_failure__get_packed_size
-                     (const Raftoral__Engine__JudgeFailure *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__judge_failure__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__judge_failure__pack
-                     (const Raftoral__Engine__JudgeFailure *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__judge_failure__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__judge_failure__pack_to_buffer
-                     (const Raftoral__Engine__JudgeFailure *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__judge_failure__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__JudgeFailure *
        raftoral__engine__judge_failure__unpack
@@ -3274,40 +1195,11 @@ Raftoral__Engine__JudgeFailure *
      protobuf_c_message_unpack (&raftoral__engine__judge_failure__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__judge_failure__free_unpacked
-                     (Raftoral__Engine__JudgeFailure *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__judge_failure__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__origin__init
                      (Raftoral__Engine__Origin         *message)
 {
   static const Raftoral__Engine__Origin init_value = RAFTORAL__ENGINE__ORIGIN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__origin__get_packed_size
-                     (const Raftoral__Engine__Origin *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__origin__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__origin__pack
-                     (const Raftoral__Engine__Origin *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__origin__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__origin__pack_to_buffer
-                     (const Raftoral__Engine__Origin *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__origin__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__Origin *
        raftoral__engine__origin__unpack
@@ -3319,40 +1211,11 @@ Raftoral__Engine__Origin *
      protobuf_c_message_unpack (&raftoral__engine__origin__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__origin__free_unpacked
-                     (Raftoral__Engine__Origin *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__origin__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__late_operation__init
                      (Raftoral__Engine__LateOperation         *message)
 {
   static const Raftoral__Engine__LateOperation init_value = RAFTORAL__ENGINE__LATE_OPERATION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__late_operation__get_packed_size
-                     (const Raftoral__Engine__LateOperation *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__late_operation__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__late_operation__pack
-                     (const Raftoral__Engine__LateOperation *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__late_operation__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__late_operation__pack_to_buffer
-                     (const Raftoral__Engine__LateOperation *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__late_operation__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__LateOperation *
        raftoral__engine__late_operation__unpack
@@ -3364,40 +1227,11 @@ Raftoral__Engine__LateOperation *
      protobuf_c_message_unpack (&raftoral__engine__late_operation__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__late_operation__free_unpacked
-                     (Raftoral__Engine__LateOperation *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__late_operation__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__failed_activity__init
                      (Raftoral__Engine__FailedActivity         *message)
 {
   static const Raftoral__Engine__FailedActivity init_value = RAFTORAL__ENGINE__FAILED_ACTIVITY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__failed_activity__get_packed_size
-                     (const Raftoral__Engine__FailedActivity *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__failed_activity__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__failed_activity__pack
-                     (const Raftoral__Engine__FailedActivity *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__failed_activity__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__failed_activity__pack_to_buffer
-                     (const Raftoral__Engine__FailedActivity *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__failed_activity__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__FailedActivity *
        raftoral__engine__failed_activity__unpack
@@ -3409,40 +1243,11 @@ Raftoral__Engine__FailedActivity *
      protobuf_c_message_unpack (&raftoral__engine__failed_activity__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__failed_activity__free_unpacked
-                     (Raftoral__Engine__FailedActivity *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__failed_activity__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__reset_piece__init
                      (Raftoral__Engine__ResetPiece         *message)
 {
   static const Raftoral__Engine__ResetPiece init_value = RAFTORAL__ENGINE__RESET_PIECE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__reset_piece__get_packed_size
-                     (const Raftoral__Engine__ResetPiece *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__reset_piece__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__reset_piece__pack
-                     (const Raftoral__Engine__ResetPiece *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__reset_piece__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__reset_piece__pack_to_buffer
-                     (const Raftoral__Engine__ResetPiece *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__reset_piece__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ResetPiece *
        raftoral__engine__reset_piece__unpack
@@ -3454,40 +1259,11 @@ Raftoral__Engine__ResetPiece *
      protobuf_c_message_unpack (&raftoral__engine__reset_piece__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__reset_piece__free_unpacked
-                     (Raftoral__Engine__ResetPiece *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__reset_piece__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__forgotten_runs__init
                      (Raftoral__Engine__ForgottenRuns         *message)
 {
   static const Raftoral__Engine__ForgottenRuns init_value = RAFTORAL__ENGINE__FORGOTTEN_RUNS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__forgotten_runs__get_packed_size
-                     (const Raftoral__Engine__ForgottenRuns *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__forgotten_runs__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__forgotten_runs__pack
-                     (const Raftoral__Engine__ForgottenRuns *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__forgotten_runs__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__forgotten_runs__pack_to_buffer
-                     (const Raftoral__Engine__ForgottenRuns *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__forgotten_runs__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ForgottenRuns *
        raftoral__engine__forgotten_runs__unpack
@@ -3499,40 +1275,11 @@ Raftoral__Engine__ForgottenRuns *
      protobuf_c_message_unpack (&raftoral__engine__forgotten_runs__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__forgotten_runs__free_unpacked
-                     (Raftoral__Engine__ForgottenRuns *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__forgotten_runs__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__forgotten_run__init
                      (Raftoral__Engine__ForgottenRun         *message)
 {
   static const Raftoral__Engine__ForgottenRun init_value = RAFTORAL__ENGINE__FORGOTTEN_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__forgotten_run__get_packed_size
-                     (const Raftoral__Engine__ForgottenRun *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__forgotten_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__forgotten_run__pack
-                     (const Raftoral__Engine__ForgottenRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__forgotten_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__forgotten_run__pack_to_buffer
-                     (const Raftoral__Engine__ForgottenRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__forgotten_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ForgottenRun *
        raftoral__engine__forgotten_run__unpack
@@ -3544,40 +1291,11 @@ Raftoral__Engine__ForgottenRun *
      protobuf_c_message_unpack (&raftoral__engine__forgotten_run__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__forgotten_run__free_unpacked
-                     (Raftoral__Engine__ForgottenRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__forgotten_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__reset_sticky_queue__init
                      (Raftoral__Engine__ResetStickyQueue         *message)
 {
   static const Raftoral__Engine__ResetStickyQueue init_value = RAFTORAL__ENGINE__RESET_STICKY_QUEUE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__reset_sticky_queue__get_packed_size
-                     (const Raftoral__Engine__ResetStickyQueue *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__reset_sticky_queue__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__reset_sticky_queue__pack
-                     (const Raftoral__Engine__ResetStickyQueue *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__reset_sticky_queue__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__reset_sticky_queue__pack_to_buffer
-                     (const Raftoral__Engine__ResetStickyQueue *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__reset_sticky_queue__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ResetStickyQueue *
        raftoral__engine__reset_sticky_queue__unpack
@@ -3589,40 +1307,11 @@ Raftoral__Engine__ResetStickyQueue *
      protobuf_c_message_unpack (&raftoral__engine__reset_sticky_queue__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__reset_sticky_queue__free_unpacked
-                     (Raftoral__Engine__ResetStickyQueue *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__reset_sticky_queue__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__pause_activity__init
                      (Raftoral__Engine__PauseActivity         *message)
 {
   static const Raftoral__Engine__PauseActivity init_value = RAFTORAL__ENGINE__PAUSE_ACTIVITY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__pause_activity__get_packed_size
-                     (const Raftoral__Engine__PauseActivity *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__pause_activity__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__pause_activity__pack
-                     (const Raftoral__Engine__PauseActivity *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__pause_activity__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__pause_activity__pack_to_buffer
-                     (const Raftoral__Engine__PauseActivity *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__pause_activity__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__PauseActivity *
        raftoral__engine__pause_activity__unpack
@@ -3634,40 +1323,11 @@ Raftoral__Engine__PauseActivity *
      protobuf_c_message_unpack (&raftoral__engine__pause_activity__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__pause_activity__free_unpacked
-                     (Raftoral__Engine__PauseActivity *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__pause_activity__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__unpause_activity__init
                      (Raftoral__Engine__UnpauseActivity         *message)
 {
   static const Raftoral__Engine__UnpauseActivity init_value = RAFTORAL__ENGINE__UNPAUSE_ACTIVITY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__unpause_activity__get_packed_size
-                     (const Raftoral__Engine__UnpauseActivity *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__unpause_activity__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__unpause_activity__pack
-                     (const Raftoral__Engine__UnpauseActivity *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__unpause_activity__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__unpause_activity__pack_to_buffer
-                     (const Raftoral__Engine__UnpauseActivity *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__unpause_activity__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__UnpauseActivity *
        raftoral__engine__unpause_activity__unpack
@@ -3679,40 +1339,11 @@ Raftoral__Engine__UnpauseActivity *
      protobuf_c_message_unpack (&raftoral__engine__unpause_activity__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__unpause_activity__free_unpacked
-                     (Raftoral__Engine__UnpauseActivity *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__unpause_activity__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__reset_activity__init
                      (Raftoral__Engine__ResetActivity         *message)
 {
   static const Raftoral__Engine__ResetActivity init_value = RAFTORAL__ENGINE__RESET_ACTIVITY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__reset_activity__get_packed_size
-                     (const Raftoral__Engine__ResetActivity *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__reset_activity__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__reset_activity__pack
-                     (const Raftoral__Engine__ResetActivity *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__reset_activity__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__reset_activity__pack_to_buffer
-                     (const Raftoral__Engine__ResetActivity *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__reset_activity__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ResetActivity *
        raftoral__engine__reset_activity__unpack
@@ -3724,40 +1355,11 @@ Raftoral__Engine__ResetActivity *
      protobuf_c_message_unpack (&raftoral__engine__reset_activity__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__reset_activity__free_unpacked
-                     (Raftoral__Engine__ResetActivity *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__reset_activity__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__change_activity_options__init
                      (Raftoral__Engine__ChangeActivityOptions         *message)
 {
   static const Raftoral__Engine__ChangeActivityOptions init_value = RAFTORAL__ENGINE__CHANGE_ACTIVITY_OPTIONS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__change_activity_options__get_packed_size
-                     (const Raftoral__Engine__ChangeActivityOptions *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_activity_options__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__change_activity_options__pack
-                     (const Raftoral__Engine__ChangeActivityOptions *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_activity_options__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__change_activity_options__pack_to_buffer
-                     (const Raftoral__Engine__ChangeActivityOptions *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_activity_options__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ChangeActivityOptions *
        raftoral__engine__change_activity_options__unpack
@@ -3769,40 +1371,11 @@ Raftoral__Engine__ChangeActivityOptions *
      protobuf_c_message_unpack (&raftoral__engine__change_activity_options__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__change_activity_options__free_unpacked
-                     (Raftoral__Engine__ChangeActivityOptions *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__change_activity_options__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__signal_execution__init
                      (Raftoral__Engine__SignalExecution         *message)
 {
   static const Raftoral__Engine__SignalExecution init_value = RAFTORAL__ENGINE__SIGNAL_EXECUTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__signal_execution__get_packed_size
-                     (const Raftoral__Engine__SignalExecution *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__signal_execution__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__signal_execution__pack
-                     (const Raftoral__Engine__SignalExecution *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__signal_execution__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__signal_execution__pack_to_buffer
-                     (const Raftoral__Engine__SignalExecution *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__signal_execution__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__SignalExecution *
        raftoral__engine__signal_execution__unpack
@@ -3814,40 +1387,11 @@ Raftoral__Engine__SignalExecution *
      protobuf_c_message_unpack (&raftoral__engine__signal_execution__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__signal_execution__free_unpacked
-                     (Raftoral__Engine__SignalExecution *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__signal_execution__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__cancel_execution__init
                      (Raftoral__Engine__CancelExecution         *message)
 {
   static const Raftoral__Engine__CancelExecution init_value = RAFTORAL__ENGINE__CANCEL_EXECUTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__cancel_execution__get_packed_size
-                     (const Raftoral__Engine__CancelExecution *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__cancel_execution__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__cancel_execution__pack
-                     (const Raftoral__Engine__CancelExecution *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__cancel_execution__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__cancel_execution__pack_to_buffer
-                     (const Raftoral__Engine__CancelExecution *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__cancel_execution__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__CancelExecution *
        raftoral__engine__cancel_execution__unpack
@@ -3859,40 +1403,11 @@ Raftoral__Engine__CancelExecution *
      protobuf_c_message_unpack (&raftoral__engine__cancel_execution__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__cancel_execution__free_unpacked
-                     (Raftoral__Engine__CancelExecution *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__cancel_execution__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__terminate_execution__init
                      (Raftoral__Engine__TerminateExecution         *message)
 {
   static const Raftoral__Engine__TerminateExecution init_value = RAFTORAL__ENGINE__TERMINATE_EXECUTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__terminate_execution__get_packed_size
-                     (const Raftoral__Engine__TerminateExecution *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__terminate_execution__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__terminate_execution__pack
-                     (const Raftoral__Engine__TerminateExecution *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__terminate_execution__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__terminate_execution__pack_to_buffer
-                     (const Raftoral__Engine__TerminateExecution *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__terminate_execution__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__TerminateExecution *
        raftoral__engine__terminate_execution__unpack
@@ -3904,40 +1419,11 @@ Raftoral__Engine__TerminateExecution *
      protobuf_c_message_unpack (&raftoral__engine__terminate_execution__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__terminate_execution__free_unpacked
-                     (Raftoral__Engine__TerminateExecution *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__terminate_execution__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__pause_execution__init
                      (Raftoral__Engine__PauseExecution         *message)
 {
   static const Raftoral__Engine__PauseExecution init_value = RAFTORAL__ENGINE__PAUSE_EXECUTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__pause_execution__get_packed_size
-                     (const Raftoral__Engine__PauseExecution *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__pause_execution__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__pause_execution__pack
-                     (const Raftoral__Engine__PauseExecution *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__pause_execution__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__pause_execution__pack_to_buffer
-                     (const Raftoral__Engine__PauseExecution *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__pause_execution__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__PauseExecution *
        raftoral__engine__pause_execution__unpack
@@ -3949,40 +1435,11 @@ Raftoral__Engine__PauseExecution *
      protobuf_c_message_unpack (&raftoral__engine__pause_execution__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__pause_execution__free_unpacked
-                     (Raftoral__Engine__PauseExecution *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__pause_execution__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__unpause_execution__init
                      (Raftoral__Engine__UnpauseExecution         *message)
 {
   static const Raftoral__Engine__UnpauseExecution init_value = RAFTORAL__ENGINE__UNPAUSE_EXECUTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__unpause_execution__get_packed_size
-                     (const Raftoral__Engine__UnpauseExecution *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__unpause_execution__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__unpause_execution__pack
-                     (const Raftoral__Engine__UnpauseExecution *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__unpause_execution__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__unpause_execution__pack_to_buffer
-                     (const Raftoral__Engine__UnpauseExecution *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__unpause_execution__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__UnpauseExecution *
        raftoral__engine__unpause_execution__unpack
@@ -3994,40 +1451,11 @@ Raftoral__Engine__UnpauseExecution *
      protobuf_c_message_unpack (&raftoral__engine__unpause_execution__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__unpause_execution__free_unpacked
-                     (Raftoral__Engine__UnpauseExecution *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__unpause_execution__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__start_task__init
                      (Raftoral__Engine__StartTask         *message)
 {
   static const Raftoral__Engine__StartTask init_value = RAFTORAL__ENGINE__START_TASK__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__start_task__get_packed_size
-                     (const Raftoral__Engine__StartTask *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_task__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__start_task__pack
-                     (const Raftoral__Engine__StartTask *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_task__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__start_task__pack_to_buffer
-                     (const Raftoral__Engine__StartTask *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_task__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__StartTask *
        raftoral__engine__start_task__unpack
@@ -4039,40 +1467,11 @@ Raftoral__Engine__StartTask *
      protobuf_c_message_unpack (&raftoral__engine__start_task__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__start_task__free_unpacked
-                     (Raftoral__Engine__StartTask *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__start_task__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__return_task__init
                      (Raftoral__Engine__ReturnTask         *message)
 {
   static const Raftoral__Engine__ReturnTask init_value = RAFTORAL__ENGINE__RETURN_TASK__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__return_task__get_packed_size
-                     (const Raftoral__Engine__ReturnTask *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__return_task__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__return_task__pack
-                     (const Raftoral__Engine__ReturnTask *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__return_task__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__return_task__pack_to_buffer
-                     (const Raftoral__Engine__ReturnTask *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__return_task__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ReturnTask *
        raftoral__engine__return_task__unpack
@@ -4084,40 +1483,11 @@ Raftoral__Engine__ReturnTask *
      protobuf_c_message_unpack (&raftoral__engine__return_task__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__return_task__free_unpacked
-                     (Raftoral__Engine__ReturnTask *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__return_task__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__reclaim_task__init
                      (Raftoral__Engine__ReclaimTask         *message)
 {
   static const Raftoral__Engine__ReclaimTask init_value = RAFTORAL__ENGINE__RECLAIM_TASK__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__reclaim_task__get_packed_size
-                     (const Raftoral__Engine__ReclaimTask *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__reclaim_task__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__reclaim_task__pack
-                     (const Raftoral__Engine__ReclaimTask *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__reclaim_task__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__reclaim_task__pack_to_buffer
-                     (const Raftoral__Engine__ReclaimTask *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__reclaim_task__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ReclaimTask *
        raftoral__engine__reclaim_task__unpack
@@ -4129,40 +1499,11 @@ Raftoral__Engine__ReclaimTask *
      protobuf_c_message_unpack (&raftoral__engine__reclaim_task__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__reclaim_task__free_unpacked
-                     (Raftoral__Engine__ReclaimTask *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__reclaim_task__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__complete_workflow_task__init
                      (Raftoral__Engine__CompleteWorkflowTask         *message)
 {
   static const Raftoral__Engine__CompleteWorkflowTask init_value = RAFTORAL__ENGINE__COMPLETE_WORKFLOW_TASK__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__complete_workflow_task__get_packed_size
-                     (const Raftoral__Engine__CompleteWorkflowTask *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__complete_workflow_task__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__complete_workflow_task__pack
-                     (const Raftoral__Engine__CompleteWorkflowTask *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__complete_workflow_task__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__complete_workflow_task__pack_to_buffer
-                     (const Raftoral__Engine__CompleteWorkflowTask *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__complete_workflow_task__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__CompleteWorkflowTask *
        raftoral__engine__complete_workflow_task__unpack
@@ -4174,40 +1515,11 @@ Raftoral__Engine__CompleteWorkflowTask *
      protobuf_c_message_unpack (&raftoral__engine__complete_workflow_task__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__complete_workflow_task__free_unpacked
-                     (Raftoral__Engine__CompleteWorkflowTask *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__complete_workflow_task__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__child_function__init
                      (Raftoral__Engine__ChildFunction         *message)
 {
   static const Raftoral__Engine__ChildFunction init_value = RAFTORAL__ENGINE__CHILD_FUNCTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__child_function__get_packed_size
-                     (const Raftoral__Engine__ChildFunction *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__child_function__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__child_function__pack
-                     (const Raftoral__Engine__ChildFunction *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__child_function__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__child_function__pack_to_buffer
-                     (const Raftoral__Engine__ChildFunction *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__child_function__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ChildFunction *
        raftoral__engine__child_function__unpack
@@ -4219,40 +1531,11 @@ Raftoral__Engine__ChildFunction *
      protobuf_c_message_unpack (&raftoral__engine__child_function__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__child_function__free_unpacked
-                     (Raftoral__Engine__ChildFunction *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__child_function__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__fail_workflow_task__init
                      (Raftoral__Engine__FailWorkflowTask         *message)
 {
   static const Raftoral__Engine__FailWorkflowTask init_value = RAFTORAL__ENGINE__FAIL_WORKFLOW_TASK__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__fail_workflow_task__get_packed_size
-                     (const Raftoral__Engine__FailWorkflowTask *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__fail_workflow_task__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__fail_workflow_task__pack
-                     (const Raftoral__Engine__FailWorkflowTask *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__fail_workflow_task__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__fail_workflow_task__pack_to_buffer
-                     (const Raftoral__Engine__FailWorkflowTask *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__fail_workflow_task__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__FailWorkflowTask *
        raftoral__engine__fail_workflow_task__unpack
@@ -4264,40 +1547,11 @@ Raftoral__Engine__FailWorkflowTask *
      protobuf_c_message_unpack (&raftoral__engine__fail_workflow_task__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__fail_workflow_task__free_unpacked
-                     (Raftoral__Engine__FailWorkflowTask *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__fail_workflow_task__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__start_activity__init
                      (Raftoral__Engine__StartActivity         *message)
 {
   static const Raftoral__Engine__StartActivity init_value = RAFTORAL__ENGINE__START_ACTIVITY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__start_activity__get_packed_size
-                     (const Raftoral__Engine__StartActivity *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_activity__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__start_activity__pack
-                     (const Raftoral__Engine__StartActivity *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_activity__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__start_activity__pack_to_buffer
-                     (const Raftoral__Engine__StartActivity *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_activity__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__StartActivity *
        raftoral__engine__start_activity__unpack
@@ -4309,40 +1563,11 @@ Raftoral__Engine__StartActivity *
      protobuf_c_message_unpack (&raftoral__engine__start_activity__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__start_activity__free_unpacked
-                     (Raftoral__Engine__StartActivity *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__start_activity__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__return_activity__init
                      (Raftoral__Engine__ReturnActivity         *message)
 {
   static const Raftoral__Engine__ReturnActivity init_value = RAFTORAL__ENGINE__RETURN_ACTIVITY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__return_activity__get_packed_size
-                     (const Raftoral__Engine__ReturnActivity *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__return_activity__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__return_activity__pack
-                     (const Raftoral__Engine__ReturnActivity *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__return_activity__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__return_activity__pack_to_buffer
-                     (const Raftoral__Engine__ReturnActivity *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__return_activity__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ReturnActivity *
        raftoral__engine__return_activity__unpack
@@ -4354,40 +1579,11 @@ Raftoral__Engine__ReturnActivity *
      protobuf_c_message_unpack (&raftoral__engine__return_activity__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__return_activity__free_unpacked
-                     (Raftoral__Engine__ReturnActivity *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__return_activity__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__activity_target__init
                      (Raftoral__Engine__ActivityTarget         *message)
 {
   static const Raftoral__Engine__ActivityTarget init_value = RAFTORAL__ENGINE__ACTIVITY_TARGET__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__activity_target__get_packed_size
-                     (const Raftoral__Engine__ActivityTarget *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__activity_target__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__activity_target__pack
-                     (const Raftoral__Engine__ActivityTarget *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__activity_target__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__activity_target__pack_to_buffer
-                     (const Raftoral__Engine__ActivityTarget *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__activity_target__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ActivityTarget *
        raftoral__engine__activity_target__unpack
@@ -4399,40 +1595,11 @@ Raftoral__Engine__ActivityTarget *
      protobuf_c_message_unpack (&raftoral__engine__activity_target__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__activity_target__free_unpacked
-                     (Raftoral__Engine__ActivityTarget *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__activity_target__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__end_activity__init
                      (Raftoral__Engine__EndActivity         *message)
 {
   static const Raftoral__Engine__EndActivity init_value = RAFTORAL__ENGINE__END_ACTIVITY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__end_activity__get_packed_size
-                     (const Raftoral__Engine__EndActivity *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_activity__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__end_activity__pack
-                     (const Raftoral__Engine__EndActivity *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_activity__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__end_activity__pack_to_buffer
-                     (const Raftoral__Engine__EndActivity *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_activity__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__EndActivity *
        raftoral__engine__end_activity__unpack
@@ -4444,40 +1611,11 @@ Raftoral__Engine__EndActivity *
      protobuf_c_message_unpack (&raftoral__engine__end_activity__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__end_activity__free_unpacked
-                     (Raftoral__Engine__EndActivity *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__end_activity__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__finish_step__init
                      (Raftoral__Engine__FinishStep         *message)
 {
   static const Raftoral__Engine__FinishStep init_value = RAFTORAL__ENGINE__FINISH_STEP__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__finish_step__get_packed_size
-                     (const Raftoral__Engine__FinishStep *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__finish_step__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__finish_step__pack
-                     (const Raftoral__Engine__FinishStep *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__finish_step__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__finish_step__pack_to_buffer
-                     (const Raftoral__Engine__FinishStep *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__finish_step__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__FinishStep *
        raftoral__engine__finish_step__unpack
@@ -4489,40 +1627,11 @@ Raftoral__Engine__FinishStep *
      protobuf_c_message_unpack (&raftoral__engine__finish_step__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__finish_step__free_unpacked
-                     (Raftoral__Engine__FinishStep *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__finish_step__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__decided_step__init
                      (Raftoral__Engine__DecidedStep         *message)
 {
   static const Raftoral__Engine__DecidedStep init_value = RAFTORAL__ENGINE__DECIDED_STEP__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__decided_step__get_packed_size
-                     (const Raftoral__Engine__DecidedStep *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__decided_step__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__decided_step__pack
-                     (const Raftoral__Engine__DecidedStep *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__decided_step__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__decided_step__pack_to_buffer
-                     (const Raftoral__Engine__DecidedStep *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__decided_step__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DecidedStep *
        raftoral__engine__decided_step__unpack
@@ -4534,40 +1643,11 @@ Raftoral__Engine__DecidedStep *
      protobuf_c_message_unpack (&raftoral__engine__decided_step__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__decided_step__free_unpacked
-                     (Raftoral__Engine__DecidedStep *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__decided_step__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__grant_key__init
                      (Raftoral__Engine__GrantKey         *message)
 {
   static const Raftoral__Engine__GrantKey init_value = RAFTORAL__ENGINE__GRANT_KEY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__grant_key__get_packed_size
-                     (const Raftoral__Engine__GrantKey *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__grant_key__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__grant_key__pack
-                     (const Raftoral__Engine__GrantKey *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__grant_key__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__grant_key__pack_to_buffer
-                     (const Raftoral__Engine__GrantKey *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__grant_key__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__GrantKey *
        raftoral__engine__grant_key__unpack
@@ -4579,40 +1659,11 @@ Raftoral__Engine__GrantKey *
      protobuf_c_message_unpack (&raftoral__engine__grant_key__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__grant_key__free_unpacked
-                     (Raftoral__Engine__GrantKey *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__grant_key__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__delete_object__init
                      (Raftoral__Engine__DeleteObject         *message)
 {
   static const Raftoral__Engine__DeleteObject init_value = RAFTORAL__ENGINE__DELETE_OBJECT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__delete_object__get_packed_size
-                     (const Raftoral__Engine__DeleteObject *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_object__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__delete_object__pack
-                     (const Raftoral__Engine__DeleteObject *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_object__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__delete_object__pack_to_buffer
-                     (const Raftoral__Engine__DeleteObject *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_object__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DeleteObject *
        raftoral__engine__delete_object__unpack
@@ -4624,40 +1675,11 @@ Raftoral__Engine__DeleteObject *
      protobuf_c_message_unpack (&raftoral__engine__delete_object__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__delete_object__free_unpacked
-                     (Raftoral__Engine__DeleteObject *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__delete_object__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__correct_object__init
                      (Raftoral__Engine__CorrectObject         *message)
 {
   static const Raftoral__Engine__CorrectObject init_value = RAFTORAL__ENGINE__CORRECT_OBJECT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__correct_object__get_packed_size
-                     (const Raftoral__Engine__CorrectObject *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__correct_object__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__correct_object__pack
-                     (const Raftoral__Engine__CorrectObject *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__correct_object__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__correct_object__pack_to_buffer
-                     (const Raftoral__Engine__CorrectObject *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__correct_object__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__CorrectObject *
        raftoral__engine__correct_object__unpack
@@ -4669,40 +1691,11 @@ Raftoral__Engine__CorrectObject *
      protobuf_c_message_unpack (&raftoral__engine__correct_object__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__correct_object__free_unpacked
-                     (Raftoral__Engine__CorrectObject *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__correct_object__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__decide_objects__init
                      (Raftoral__Engine__DecideObjects         *message)
 {
   static const Raftoral__Engine__DecideObjects init_value = RAFTORAL__ENGINE__DECIDE_OBJECTS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__decide_objects__get_packed_size
-                     (const Raftoral__Engine__DecideObjects *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__decide_objects__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__decide_objects__pack
-                     (const Raftoral__Engine__DecideObjects *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__decide_objects__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__decide_objects__pack_to_buffer
-                     (const Raftoral__Engine__DecideObjects *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__decide_objects__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DecideObjects *
        raftoral__engine__decide_objects__unpack
@@ -4714,40 +1707,11 @@ Raftoral__Engine__DecideObjects *
      protobuf_c_message_unpack (&raftoral__engine__decide_objects__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__decide_objects__free_unpacked
-                     (Raftoral__Engine__DecideObjects *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__decide_objects__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__object_call__init
                      (Raftoral__Engine__ObjectCall         *message)
 {
   static const Raftoral__Engine__ObjectCall init_value = RAFTORAL__ENGINE__OBJECT_CALL__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__object_call__get_packed_size
-                     (const Raftoral__Engine__ObjectCall *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__object_call__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__object_call__pack
-                     (const Raftoral__Engine__ObjectCall *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__object_call__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__object_call__pack_to_buffer
-                     (const Raftoral__Engine__ObjectCall *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__object_call__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ObjectCall *
        raftoral__engine__object_call__unpack
@@ -4759,40 +1723,11 @@ Raftoral__Engine__ObjectCall *
      protobuf_c_message_unpack (&raftoral__engine__object_call__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__object_call__free_unpacked
-                     (Raftoral__Engine__ObjectCall *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__object_call__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__saga_mark__init
                      (Raftoral__Engine__SagaMark         *message)
 {
   static const Raftoral__Engine__SagaMark init_value = RAFTORAL__ENGINE__SAGA_MARK__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__saga_mark__get_packed_size
-                     (const Raftoral__Engine__SagaMark *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__saga_mark__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__saga_mark__pack
-                     (const Raftoral__Engine__SagaMark *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__saga_mark__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__saga_mark__pack_to_buffer
-                     (const Raftoral__Engine__SagaMark *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__saga_mark__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__SagaMark *
        raftoral__engine__saga_mark__unpack
@@ -4804,40 +1739,11 @@ Raftoral__Engine__SagaMark *
      protobuf_c_message_unpack (&raftoral__engine__saga_mark__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__saga_mark__free_unpacked
-                     (Raftoral__Engine__SagaMark *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__saga_mark__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__made_calls__init
                      (Raftoral__Engine__MadeCalls         *message)
 {
   static const Raftoral__Engine__MadeCalls init_value = RAFTORAL__ENGINE__MADE_CALLS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__made_calls__get_packed_size
-                     (const Raftoral__Engine__MadeCalls *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__made_calls__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__made_calls__pack
-                     (const Raftoral__Engine__MadeCalls *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__made_calls__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__made_calls__pack_to_buffer
-                     (const Raftoral__Engine__MadeCalls *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__made_calls__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__MadeCalls *
        raftoral__engine__made_calls__unpack
@@ -4849,40 +1755,11 @@ Raftoral__Engine__MadeCalls *
      protobuf_c_message_unpack (&raftoral__engine__made_calls__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__made_calls__free_unpacked
-                     (Raftoral__Engine__MadeCalls *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__made_calls__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__stored_object__init
                      (Raftoral__Engine__StoredObject         *message)
 {
   static const Raftoral__Engine__StoredObject init_value = RAFTORAL__ENGINE__STORED_OBJECT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__stored_object__get_packed_size
-                     (const Raftoral__Engine__StoredObject *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__stored_object__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__stored_object__pack
-                     (const Raftoral__Engine__StoredObject *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__stored_object__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__stored_object__pack_to_buffer
-                     (const Raftoral__Engine__StoredObject *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__stored_object__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__StoredObject *
        raftoral__engine__stored_object__unpack
@@ -4894,40 +1771,11 @@ Raftoral__Engine__StoredObject *
      protobuf_c_message_unpack (&raftoral__engine__stored_object__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__stored_object__free_unpacked
-                     (Raftoral__Engine__StoredObject *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__stored_object__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__heartbeat__init
                      (Raftoral__Engine__Heartbeat         *message)
 {
   static const Raftoral__Engine__Heartbeat init_value = RAFTORAL__ENGINE__HEARTBEAT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__heartbeat__get_packed_size
-                     (const Raftoral__Engine__Heartbeat *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__heartbeat__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__heartbeat__pack
-                     (const Raftoral__Engine__Heartbeat *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__heartbeat__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__heartbeat__pack_to_buffer
-                     (const Raftoral__Engine__Heartbeat *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__heartbeat__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__Heartbeat *
        raftoral__engine__heartbeat__unpack
@@ -4939,40 +1787,11 @@ Raftoral__Engine__Heartbeat *
      protobuf_c_message_unpack (&raftoral__engine__heartbeat__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__heartbeat__free_unpacked
-                     (Raftoral__Engine__Heartbeat *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__heartbeat__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__advance_execution__init
                      (Raftoral__Engine__AdvanceExecution         *message)
 {
   static const Raftoral__Engine__AdvanceExecution init_value = RAFTORAL__ENGINE__ADVANCE_EXECUTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__advance_execution__get_packed_size
-                     (const Raftoral__Engine__AdvanceExecution *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__advance_execution__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__advance_execution__pack
-                     (const Raftoral__Engine__AdvanceExecution *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__advance_execution__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__advance_execution__pack_to_buffer
-                     (const Raftoral__Engine__AdvanceExecution *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__advance_execution__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__AdvanceExecution *
        raftoral__engine__advance_execution__unpack
@@ -4984,40 +1803,11 @@ Raftoral__Engine__AdvanceExecution *
      protobuf_c_message_unpack (&raftoral__engine__advance_execution__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__advance_execution__free_unpacked
-                     (Raftoral__Engine__AdvanceExecution *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__advance_execution__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__presence__init
                      (Raftoral__Engine__Presence         *message)
 {
   static const Raftoral__Engine__Presence init_value = RAFTORAL__ENGINE__PRESENCE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__presence__get_packed_size
-                     (const Raftoral__Engine__Presence *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__presence__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__presence__pack
-                     (const Raftoral__Engine__Presence *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__presence__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__presence__pack_to_buffer
-                     (const Raftoral__Engine__Presence *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__presence__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__Presence *
        raftoral__engine__presence__unpack
@@ -5028,15 +1818,6 @@ Raftoral__Engine__Presence *
   return (Raftoral__Engine__Presence *)
      protobuf_c_message_unpack (&raftoral__engine__presence__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__presence__free_unpacked
-                     (Raftoral__Engine__Presence *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__presence__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__engine__change_search_attributes__added_entry__init
                      (Raftoral__Engine__ChangeSearchAttributes__AddedEntry         *message)
@@ -5050,26 +1831,6 @@ void   raftoral__engine__change_search_attributes__init
   static const Raftoral__Engine__ChangeSearchAttributes init_value = RAFTORAL__ENGINE__CHANGE_SEARCH_ATTRIBUTES__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__change_search_attributes__get_packed_size
-                     (const Raftoral__Engine__ChangeSearchAttributes *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_search_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__change_search_attributes__pack
-                     (const Raftoral__Engine__ChangeSearchAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_search_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__change_search_attributes__pack_to_buffer
-                     (const Raftoral__Engine__ChangeSearchAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__change_search_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__ChangeSearchAttributes *
        raftoral__engine__change_search_attributes__unpack
                      (ProtobufCAllocator  *allocator,
@@ -5080,40 +1841,11 @@ Raftoral__Engine__ChangeSearchAttributes *
      protobuf_c_message_unpack (&raftoral__engine__change_search_attributes__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__change_search_attributes__free_unpacked
-                     (Raftoral__Engine__ChangeSearchAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__change_search_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__history_position__init
                      (Raftoral__Engine__HistoryPosition         *message)
 {
   static const Raftoral__Engine__HistoryPosition init_value = RAFTORAL__ENGINE__HISTORY_POSITION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__history_position__get_packed_size
-                     (const Raftoral__Engine__HistoryPosition *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__history_position__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__history_position__pack
-                     (const Raftoral__Engine__HistoryPosition *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__history_position__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__history_position__pack_to_buffer
-                     (const Raftoral__Engine__HistoryPosition *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__history_position__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__HistoryPosition *
        raftoral__engine__history_position__unpack
@@ -5125,40 +1857,11 @@ Raftoral__Engine__HistoryPosition *
      protobuf_c_message_unpack (&raftoral__engine__history_position__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__history_position__free_unpacked
-                     (Raftoral__Engine__HistoryPosition *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__history_position__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__execution_state__init
                      (Raftoral__Engine__ExecutionState         *message)
 {
   static const Raftoral__Engine__ExecutionState init_value = RAFTORAL__ENGINE__EXECUTION_STATE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__execution_state__get_packed_size
-                     (const Raftoral__Engine__ExecutionState *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__execution_state__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__execution_state__pack
-                     (const Raftoral__Engine__ExecutionState *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__execution_state__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__execution_state__pack_to_buffer
-                     (const Raftoral__Engine__ExecutionState *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__execution_state__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ExecutionState *
        raftoral__engine__execution_state__unpack
@@ -5170,40 +1873,11 @@ Raftoral__Engine__ExecutionState *
      protobuf_c_message_unpack (&raftoral__engine__execution_state__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__execution_state__free_unpacked
-                     (Raftoral__Engine__ExecutionState *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__execution_state__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__run_timeout__init
                      (Raftoral__Engine__RunTimeout         *message)
 {
   static const Raftoral__Engine__RunTimeout init_value = RAFTORAL__ENGINE__RUN_TIMEOUT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__run_timeout__get_packed_size
-                     (const Raftoral__Engine__RunTimeout *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__run_timeout__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__run_timeout__pack
-                     (const Raftoral__Engine__RunTimeout *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__run_timeout__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__run_timeout__pack_to_buffer
-                     (const Raftoral__Engine__RunTimeout *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__run_timeout__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__RunTimeout *
        raftoral__engine__run_timeout__unpack
@@ -5215,40 +1889,11 @@ Raftoral__Engine__RunTimeout *
      protobuf_c_message_unpack (&raftoral__engine__run_timeout__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__run_timeout__free_unpacked
-                     (Raftoral__Engine__RunTimeout *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__run_timeout__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__trouble__init
                      (Raftoral__Engine__Trouble         *message)
 {
   static const Raftoral__Engine__Trouble init_value = RAFTORAL__ENGINE__TROUBLE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__trouble__get_packed_size
-                     (const Raftoral__Engine__Trouble *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__trouble__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__trouble__pack
-                     (const Raftoral__Engine__Trouble *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__trouble__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__trouble__pack_to_buffer
-                     (const Raftoral__Engine__Trouble *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__trouble__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__Trouble *
        raftoral__engine__trouble__unpack
@@ -5260,40 +1905,11 @@ Raftoral__Engine__Trouble *
      protobuf_c_message_unpack (&raftoral__engine__trouble__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__trouble__free_unpacked
-                     (Raftoral__Engine__Trouble *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__trouble__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__workflow_pause__init
                      (Raftoral__Engine__WorkflowPause         *message)
 {
   static const Raftoral__Engine__WorkflowPause init_value = RAFTORAL__ENGINE__WORKFLOW_PAUSE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__workflow_pause__get_packed_size
-                     (const Raftoral__Engine__WorkflowPause *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__workflow_pause__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__workflow_pause__pack
-                     (const Raftoral__Engine__WorkflowPause *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__workflow_pause__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__workflow_pause__pack_to_buffer
-                     (const Raftoral__Engine__WorkflowPause *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__workflow_pause__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__WorkflowPause *
        raftoral__engine__workflow_pause__unpack
@@ -5305,40 +1921,11 @@ Raftoral__Engine__WorkflowPause *
      protobuf_c_message_unpack (&raftoral__engine__workflow_pause__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__workflow_pause__free_unpacked
-                     (Raftoral__Engine__WorkflowPause *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__workflow_pause__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__attached_request__init
                      (Raftoral__Engine__AttachedRequest         *message)
 {
   static const Raftoral__Engine__AttachedRequest init_value = RAFTORAL__ENGINE__ATTACHED_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__attached_request__get_packed_size
-                     (const Raftoral__Engine__AttachedRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__attached_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__attached_request__pack
-                     (const Raftoral__Engine__AttachedRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__attached_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__attached_request__pack_to_buffer
-                     (const Raftoral__Engine__AttachedRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__attached_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__AttachedRequest *
        raftoral__engine__attached_request__unpack
@@ -5350,40 +1937,11 @@ Raftoral__Engine__AttachedRequest *
      protobuf_c_message_unpack (&raftoral__engine__attached_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__attached_request__free_unpacked
-                     (Raftoral__Engine__AttachedRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__attached_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__function_state__init
                      (Raftoral__Engine__FunctionState         *message)
 {
   static const Raftoral__Engine__FunctionState init_value = RAFTORAL__ENGINE__FUNCTION_STATE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__function_state__get_packed_size
-                     (const Raftoral__Engine__FunctionState *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__function_state__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__function_state__pack
-                     (const Raftoral__Engine__FunctionState *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__function_state__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__function_state__pack_to_buffer
-                     (const Raftoral__Engine__FunctionState *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__function_state__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__FunctionState *
        raftoral__engine__function_state__unpack
@@ -5395,40 +1953,11 @@ Raftoral__Engine__FunctionState *
      protobuf_c_message_unpack (&raftoral__engine__function_state__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__function_state__free_unpacked
-                     (Raftoral__Engine__FunctionState *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__function_state__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__open_swift_step__init
                      (Raftoral__Engine__OpenSwiftStep         *message)
 {
   static const Raftoral__Engine__OpenSwiftStep init_value = RAFTORAL__ENGINE__OPEN_SWIFT_STEP__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__open_swift_step__get_packed_size
-                     (const Raftoral__Engine__OpenSwiftStep *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__open_swift_step__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__open_swift_step__pack
-                     (const Raftoral__Engine__OpenSwiftStep *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__open_swift_step__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__open_swift_step__pack_to_buffer
-                     (const Raftoral__Engine__OpenSwiftStep *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__open_swift_step__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__OpenSwiftStep *
        raftoral__engine__open_swift_step__unpack
@@ -5440,40 +1969,11 @@ Raftoral__Engine__OpenSwiftStep *
      protobuf_c_message_unpack (&raftoral__engine__open_swift_step__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__open_swift_step__free_unpacked
-                     (Raftoral__Engine__OpenSwiftStep *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__open_swift_step__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__step_slot_request__init
                      (Raftoral__Engine__StepSlotRequest         *message)
 {
   static const Raftoral__Engine__StepSlotRequest init_value = RAFTORAL__ENGINE__STEP_SLOT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__step_slot_request__get_packed_size
-                     (const Raftoral__Engine__StepSlotRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__step_slot_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__step_slot_request__pack
-                     (const Raftoral__Engine__StepSlotRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__step_slot_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__step_slot_request__pack_to_buffer
-                     (const Raftoral__Engine__StepSlotRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__step_slot_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__StepSlotRequest *
        raftoral__engine__step_slot_request__unpack
@@ -5485,40 +1985,11 @@ Raftoral__Engine__StepSlotRequest *
      protobuf_c_message_unpack (&raftoral__engine__step_slot_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__step_slot_request__free_unpacked
-                     (Raftoral__Engine__StepSlotRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__step_slot_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__swift_pause__init
                      (Raftoral__Engine__SwiftPause         *message)
 {
   static const Raftoral__Engine__SwiftPause init_value = RAFTORAL__ENGINE__SWIFT_PAUSE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__swift_pause__get_packed_size
-                     (const Raftoral__Engine__SwiftPause *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__swift_pause__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__swift_pause__pack
-                     (const Raftoral__Engine__SwiftPause *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__swift_pause__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__swift_pause__pack_to_buffer
-                     (const Raftoral__Engine__SwiftPause *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__swift_pause__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__SwiftPause *
        raftoral__engine__swift_pause__unpack
@@ -5530,40 +2001,11 @@ Raftoral__Engine__SwiftPause *
      protobuf_c_message_unpack (&raftoral__engine__swift_pause__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__swift_pause__free_unpacked
-                     (Raftoral__Engine__SwiftPause *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__swift_pause__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__parent_execution__init
                      (Raftoral__Engine__ParentExecution         *message)
 {
   static const Raftoral__Engine__ParentExecution init_value = RAFTORAL__ENGINE__PARENT_EXECUTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__parent_execution__get_packed_size
-                     (const Raftoral__Engine__ParentExecution *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__parent_execution__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__parent_execution__pack
-                     (const Raftoral__Engine__ParentExecution *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__parent_execution__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__parent_execution__pack_to_buffer
-                     (const Raftoral__Engine__ParentExecution *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__parent_execution__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ParentExecution *
        raftoral__engine__parent_execution__unpack
@@ -5575,40 +2017,11 @@ Raftoral__Engine__ParentExecution *
      protobuf_c_message_unpack (&raftoral__engine__parent_execution__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__parent_execution__free_unpacked
-                     (Raftoral__Engine__ParentExecution *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__parent_execution__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__pending_child__init
                      (Raftoral__Engine__PendingChild         *message)
 {
   static const Raftoral__Engine__PendingChild init_value = RAFTORAL__ENGINE__PENDING_CHILD__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__pending_child__get_packed_size
-                     (const Raftoral__Engine__PendingChild *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_child__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__pending_child__pack
-                     (const Raftoral__Engine__PendingChild *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_child__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__pending_child__pack_to_buffer
-                     (const Raftoral__Engine__PendingChild *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_child__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__PendingChild *
        raftoral__engine__pending_child__unpack
@@ -5620,40 +2033,11 @@ Raftoral__Engine__PendingChild *
      protobuf_c_message_unpack (&raftoral__engine__pending_child__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__pending_child__free_unpacked
-                     (Raftoral__Engine__PendingChild *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__pending_child__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__outgoing_message__init
                      (Raftoral__Engine__OutgoingMessage         *message)
 {
   static const Raftoral__Engine__OutgoingMessage init_value = RAFTORAL__ENGINE__OUTGOING_MESSAGE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__outgoing_message__get_packed_size
-                     (const Raftoral__Engine__OutgoingMessage *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__outgoing_message__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__outgoing_message__pack
-                     (const Raftoral__Engine__OutgoingMessage *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__outgoing_message__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__outgoing_message__pack_to_buffer
-                     (const Raftoral__Engine__OutgoingMessage *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__outgoing_message__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__OutgoingMessage *
        raftoral__engine__outgoing_message__unpack
@@ -5665,40 +2049,11 @@ Raftoral__Engine__OutgoingMessage *
      protobuf_c_message_unpack (&raftoral__engine__outgoing_message__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__outgoing_message__free_unpacked
-                     (Raftoral__Engine__OutgoingMessage *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__outgoing_message__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__message_key__init
                      (Raftoral__Engine__MessageKey         *message)
 {
   static const Raftoral__Engine__MessageKey init_value = RAFTORAL__ENGINE__MESSAGE_KEY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__message_key__get_packed_size
-                     (const Raftoral__Engine__MessageKey *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__message_key__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__message_key__pack
-                     (const Raftoral__Engine__MessageKey *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__message_key__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__message_key__pack_to_buffer
-                     (const Raftoral__Engine__MessageKey *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__message_key__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__MessageKey *
        raftoral__engine__message_key__unpack
@@ -5710,40 +2065,11 @@ Raftoral__Engine__MessageKey *
      protobuf_c_message_unpack (&raftoral__engine__message_key__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__message_key__free_unpacked
-                     (Raftoral__Engine__MessageKey *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__message_key__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__message_turns__init
                      (Raftoral__Engine__MessageTurns         *message)
 {
   static const Raftoral__Engine__MessageTurns init_value = RAFTORAL__ENGINE__MESSAGE_TURNS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__message_turns__get_packed_size
-                     (const Raftoral__Engine__MessageTurns *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__message_turns__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__message_turns__pack
-                     (const Raftoral__Engine__MessageTurns *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__message_turns__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__message_turns__pack_to_buffer
-                     (const Raftoral__Engine__MessageTurns *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__message_turns__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__MessageTurns *
        raftoral__engine__message_turns__unpack
@@ -5755,40 +2081,11 @@ Raftoral__Engine__MessageTurns *
      protobuf_c_message_unpack (&raftoral__engine__message_turns__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__message_turns__free_unpacked
-                     (Raftoral__Engine__MessageTurns *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__message_turns__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__remote_message__init
                      (Raftoral__Engine__RemoteMessage         *message)
 {
   static const Raftoral__Engine__RemoteMessage init_value = RAFTORAL__ENGINE__REMOTE_MESSAGE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__remote_message__get_packed_size
-                     (const Raftoral__Engine__RemoteMessage *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__remote_message__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__remote_message__pack
-                     (const Raftoral__Engine__RemoteMessage *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__remote_message__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__remote_message__pack_to_buffer
-                     (const Raftoral__Engine__RemoteMessage *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__remote_message__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__RemoteMessage *
        raftoral__engine__remote_message__unpack
@@ -5800,40 +2097,11 @@ Raftoral__Engine__RemoteMessage *
      protobuf_c_message_unpack (&raftoral__engine__remote_message__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__remote_message__free_unpacked
-                     (Raftoral__Engine__RemoteMessage *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__remote_message__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__awaited_family__init
                      (Raftoral__Engine__AwaitedFamily         *message)
 {
   static const Raftoral__Engine__AwaitedFamily init_value = RAFTORAL__ENGINE__AWAITED_FAMILY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__awaited_family__get_packed_size
-                     (const Raftoral__Engine__AwaitedFamily *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__awaited_family__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__awaited_family__pack
-                     (const Raftoral__Engine__AwaitedFamily *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__awaited_family__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__awaited_family__pack_to_buffer
-                     (const Raftoral__Engine__AwaitedFamily *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__awaited_family__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__AwaitedFamily *
        raftoral__engine__awaited_family__unpack
@@ -5845,40 +2113,11 @@ Raftoral__Engine__AwaitedFamily *
      protobuf_c_message_unpack (&raftoral__engine__awaited_family__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__awaited_family__free_unpacked
-                     (Raftoral__Engine__AwaitedFamily *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__awaited_family__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__message_answer__init
                      (Raftoral__Engine__MessageAnswer         *message)
 {
   static const Raftoral__Engine__MessageAnswer init_value = RAFTORAL__ENGINE__MESSAGE_ANSWER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__message_answer__get_packed_size
-                     (const Raftoral__Engine__MessageAnswer *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__message_answer__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__message_answer__pack
-                     (const Raftoral__Engine__MessageAnswer *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__message_answer__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__message_answer__pack_to_buffer
-                     (const Raftoral__Engine__MessageAnswer *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__message_answer__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__MessageAnswer *
        raftoral__engine__message_answer__unpack
@@ -5890,40 +2129,11 @@ Raftoral__Engine__MessageAnswer *
      protobuf_c_message_unpack (&raftoral__engine__message_answer__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__message_answer__free_unpacked
-                     (Raftoral__Engine__MessageAnswer *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__message_answer__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__stored_answer__init
                      (Raftoral__Engine__StoredAnswer         *message)
 {
   static const Raftoral__Engine__StoredAnswer init_value = RAFTORAL__ENGINE__STORED_ANSWER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__stored_answer__get_packed_size
-                     (const Raftoral__Engine__StoredAnswer *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__stored_answer__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__stored_answer__pack
-                     (const Raftoral__Engine__StoredAnswer *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__stored_answer__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__stored_answer__pack_to_buffer
-                     (const Raftoral__Engine__StoredAnswer *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__stored_answer__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__StoredAnswer *
        raftoral__engine__stored_answer__unpack
@@ -5935,40 +2145,11 @@ Raftoral__Engine__StoredAnswer *
      protobuf_c_message_unpack (&raftoral__engine__stored_answer__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__stored_answer__free_unpacked
-                     (Raftoral__Engine__StoredAnswer *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__stored_answer__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__receive_message__init
                      (Raftoral__Engine__ReceiveMessage         *message)
 {
   static const Raftoral__Engine__ReceiveMessage init_value = RAFTORAL__ENGINE__RECEIVE_MESSAGE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__receive_message__get_packed_size
-                     (const Raftoral__Engine__ReceiveMessage *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__receive_message__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__receive_message__pack
-                     (const Raftoral__Engine__ReceiveMessage *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__receive_message__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__receive_message__pack_to_buffer
-                     (const Raftoral__Engine__ReceiveMessage *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__receive_message__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ReceiveMessage *
        raftoral__engine__receive_message__unpack
@@ -5980,40 +2161,11 @@ Raftoral__Engine__ReceiveMessage *
      protobuf_c_message_unpack (&raftoral__engine__receive_message__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__receive_message__free_unpacked
-                     (Raftoral__Engine__ReceiveMessage *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__receive_message__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__answer_messages__init
                      (Raftoral__Engine__AnswerMessages         *message)
 {
   static const Raftoral__Engine__AnswerMessages init_value = RAFTORAL__ENGINE__ANSWER_MESSAGES__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__answer_messages__get_packed_size
-                     (const Raftoral__Engine__AnswerMessages *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__answer_messages__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__answer_messages__pack
-                     (const Raftoral__Engine__AnswerMessages *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__answer_messages__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__answer_messages__pack_to_buffer
-                     (const Raftoral__Engine__AnswerMessages *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__answer_messages__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__AnswerMessages *
        raftoral__engine__answer_messages__unpack
@@ -6025,40 +2177,11 @@ Raftoral__Engine__AnswerMessages *
      protobuf_c_message_unpack (&raftoral__engine__answer_messages__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__answer_messages__free_unpacked
-                     (Raftoral__Engine__AnswerMessages *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__answer_messages__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__forget_answers__init
                      (Raftoral__Engine__ForgetAnswers         *message)
 {
   static const Raftoral__Engine__ForgetAnswers init_value = RAFTORAL__ENGINE__FORGET_ANSWERS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__forget_answers__get_packed_size
-                     (const Raftoral__Engine__ForgetAnswers *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__forget_answers__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__forget_answers__pack
-                     (const Raftoral__Engine__ForgetAnswers *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__forget_answers__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__forget_answers__pack_to_buffer
-                     (const Raftoral__Engine__ForgetAnswers *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__forget_answers__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ForgetAnswers *
        raftoral__engine__forget_answers__unpack
@@ -6070,40 +2193,11 @@ Raftoral__Engine__ForgetAnswers *
      protobuf_c_message_unpack (&raftoral__engine__forget_answers__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__forget_answers__free_unpacked
-                     (Raftoral__Engine__ForgetAnswers *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__forget_answers__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__child_end__init
                      (Raftoral__Engine__ChildEnd         *message)
 {
   static const Raftoral__Engine__ChildEnd init_value = RAFTORAL__ENGINE__CHILD_END__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__child_end__get_packed_size
-                     (const Raftoral__Engine__ChildEnd *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__child_end__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__child_end__pack
-                     (const Raftoral__Engine__ChildEnd *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__child_end__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__child_end__pack_to_buffer
-                     (const Raftoral__Engine__ChildEnd *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__child_end__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ChildEnd *
        raftoral__engine__child_end__unpack
@@ -6115,40 +2209,11 @@ Raftoral__Engine__ChildEnd *
      protobuf_c_message_unpack (&raftoral__engine__child_end__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__child_end__free_unpacked
-                     (Raftoral__Engine__ChildEnd *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__child_end__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__adoption__init
                      (Raftoral__Engine__Adoption         *message)
 {
   static const Raftoral__Engine__Adoption init_value = RAFTORAL__ENGINE__ADOPTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__adoption__get_packed_size
-                     (const Raftoral__Engine__Adoption *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__adoption__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__adoption__pack
-                     (const Raftoral__Engine__Adoption *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__adoption__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__adoption__pack_to_buffer
-                     (const Raftoral__Engine__Adoption *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__adoption__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__Adoption *
        raftoral__engine__adoption__unpack
@@ -6160,40 +2225,11 @@ Raftoral__Engine__Adoption *
      protobuf_c_message_unpack (&raftoral__engine__adoption__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__adoption__free_unpacked
-                     (Raftoral__Engine__Adoption *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__adoption__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__parent_closed__init
                      (Raftoral__Engine__ParentClosed         *message)
 {
   static const Raftoral__Engine__ParentClosed init_value = RAFTORAL__ENGINE__PARENT_CLOSED__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__parent_closed__get_packed_size
-                     (const Raftoral__Engine__ParentClosed *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__parent_closed__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__parent_closed__pack
-                     (const Raftoral__Engine__ParentClosed *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__parent_closed__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__parent_closed__pack_to_buffer
-                     (const Raftoral__Engine__ParentClosed *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__parent_closed__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ParentClosed *
        raftoral__engine__parent_closed__unpack
@@ -6205,40 +2241,11 @@ Raftoral__Engine__ParentClosed *
      protobuf_c_message_unpack (&raftoral__engine__parent_closed__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__parent_closed__free_unpacked
-                     (Raftoral__Engine__ParentClosed *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__parent_closed__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__workflow_update__init
                      (Raftoral__Engine__WorkflowUpdate         *message)
 {
   static const Raftoral__Engine__WorkflowUpdate init_value = RAFTORAL__ENGINE__WORKFLOW_UPDATE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__workflow_update__get_packed_size
-                     (const Raftoral__Engine__WorkflowUpdate *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__workflow_update__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__workflow_update__pack
-                     (const Raftoral__Engine__WorkflowUpdate *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__workflow_update__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__workflow_update__pack_to_buffer
-                     (const Raftoral__Engine__WorkflowUpdate *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__workflow_update__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__WorkflowUpdate *
        raftoral__engine__workflow_update__unpack
@@ -6250,40 +2257,11 @@ Raftoral__Engine__WorkflowUpdate *
      protobuf_c_message_unpack (&raftoral__engine__workflow_update__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__workflow_update__free_unpacked
-                     (Raftoral__Engine__WorkflowUpdate *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__workflow_update__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__pending_workflow_task__init
                      (Raftoral__Engine__PendingWorkflowTask         *message)
 {
   static const Raftoral__Engine__PendingWorkflowTask init_value = RAFTORAL__ENGINE__PENDING_WORKFLOW_TASK__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__pending_workflow_task__get_packed_size
-                     (const Raftoral__Engine__PendingWorkflowTask *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_workflow_task__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__pending_workflow_task__pack
-                     (const Raftoral__Engine__PendingWorkflowTask *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_workflow_task__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__pending_workflow_task__pack_to_buffer
-                     (const Raftoral__Engine__PendingWorkflowTask *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_workflow_task__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__PendingWorkflowTask *
        raftoral__engine__pending_workflow_task__unpack
@@ -6295,40 +2273,11 @@ Raftoral__Engine__PendingWorkflowTask *
      protobuf_c_message_unpack (&raftoral__engine__pending_workflow_task__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__pending_workflow_task__free_unpacked
-                     (Raftoral__Engine__PendingWorkflowTask *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__pending_workflow_task__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__pending_activity__init
                      (Raftoral__Engine__PendingActivity         *message)
 {
   static const Raftoral__Engine__PendingActivity init_value = RAFTORAL__ENGINE__PENDING_ACTIVITY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__pending_activity__get_packed_size
-                     (const Raftoral__Engine__PendingActivity *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_activity__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__pending_activity__pack
-                     (const Raftoral__Engine__PendingActivity *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_activity__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__pending_activity__pack_to_buffer
-                     (const Raftoral__Engine__PendingActivity *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_activity__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__PendingActivity *
        raftoral__engine__pending_activity__unpack
@@ -6340,40 +2289,11 @@ Raftoral__Engine__PendingActivity *
      protobuf_c_message_unpack (&raftoral__engine__pending_activity__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__pending_activity__free_unpacked
-                     (Raftoral__Engine__PendingActivity *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__pending_activity__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__worker_wait__init
                      (Raftoral__Engine__WorkerWait         *message)
 {
   static const Raftoral__Engine__WorkerWait init_value = RAFTORAL__ENGINE__WORKER_WAIT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__worker_wait__get_packed_size
-                     (const Raftoral__Engine__WorkerWait *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__worker_wait__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__worker_wait__pack
-                     (const Raftoral__Engine__WorkerWait *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__worker_wait__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__worker_wait__pack_to_buffer
-                     (const Raftoral__Engine__WorkerWait *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__worker_wait__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__WorkerWait *
        raftoral__engine__worker_wait__unpack
@@ -6385,40 +2305,11 @@ Raftoral__Engine__WorkerWait *
      protobuf_c_message_unpack (&raftoral__engine__worker_wait__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__worker_wait__free_unpacked
-                     (Raftoral__Engine__WorkerWait *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__worker_wait__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__activity_pause__init
                      (Raftoral__Engine__ActivityPause         *message)
 {
   static const Raftoral__Engine__ActivityPause init_value = RAFTORAL__ENGINE__ACTIVITY_PAUSE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__activity_pause__get_packed_size
-                     (const Raftoral__Engine__ActivityPause *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__activity_pause__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__activity_pause__pack
-                     (const Raftoral__Engine__ActivityPause *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__activity_pause__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__activity_pause__pack_to_buffer
-                     (const Raftoral__Engine__ActivityPause *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__activity_pause__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ActivityPause *
        raftoral__engine__activity_pause__unpack
@@ -6430,40 +2321,11 @@ Raftoral__Engine__ActivityPause *
      protobuf_c_message_unpack (&raftoral__engine__activity_pause__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__activity_pause__free_unpacked
-                     (Raftoral__Engine__ActivityPause *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__activity_pause__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__pending_timer__init
                      (Raftoral__Engine__PendingTimer         *message)
 {
   static const Raftoral__Engine__PendingTimer init_value = RAFTORAL__ENGINE__PENDING_TIMER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__pending_timer__get_packed_size
-                     (const Raftoral__Engine__PendingTimer *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__pending_timer__pack
-                     (const Raftoral__Engine__PendingTimer *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__pending_timer__pack_to_buffer
-                     (const Raftoral__Engine__PendingTimer *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__PendingTimer *
        raftoral__engine__pending_timer__unpack
@@ -6475,40 +2337,11 @@ Raftoral__Engine__PendingTimer *
      protobuf_c_message_unpack (&raftoral__engine__pending_timer__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__pending_timer__free_unpacked
-                     (Raftoral__Engine__PendingTimer *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__partner__init
                      (Raftoral__Engine__Partner         *message)
 {
   static const Raftoral__Engine__Partner init_value = RAFTORAL__ENGINE__PARTNER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__partner__get_packed_size
-                     (const Raftoral__Engine__Partner *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__partner__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__partner__pack
-                     (const Raftoral__Engine__Partner *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__partner__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__partner__pack_to_buffer
-                     (const Raftoral__Engine__Partner *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__partner__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__Partner *
        raftoral__engine__partner__unpack
@@ -6520,40 +2353,11 @@ Raftoral__Engine__Partner *
      protobuf_c_message_unpack (&raftoral__engine__partner__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__partner__free_unpacked
-                     (Raftoral__Engine__Partner *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__partner__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__settle_waits__init
                      (Raftoral__Engine__SettleWaits         *message)
 {
   static const Raftoral__Engine__SettleWaits init_value = RAFTORAL__ENGINE__SETTLE_WAITS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__settle_waits__get_packed_size
-                     (const Raftoral__Engine__SettleWaits *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__settle_waits__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__settle_waits__pack
-                     (const Raftoral__Engine__SettleWaits *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__settle_waits__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__settle_waits__pack_to_buffer
-                     (const Raftoral__Engine__SettleWaits *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__settle_waits__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__SettleWaits *
        raftoral__engine__settle_waits__unpack
@@ -6565,40 +2369,11 @@ Raftoral__Engine__SettleWaits *
      protobuf_c_message_unpack (&raftoral__engine__settle_waits__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__settle_waits__free_unpacked
-                     (Raftoral__Engine__SettleWaits *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__settle_waits__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__close_group__init
                      (Raftoral__Engine__CloseGroup         *message)
 {
   static const Raftoral__Engine__CloseGroup init_value = RAFTORAL__ENGINE__CLOSE_GROUP__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__close_group__get_packed_size
-                     (const Raftoral__Engine__CloseGroup *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__close_group__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__close_group__pack
-                     (const Raftoral__Engine__CloseGroup *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__close_group__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__close_group__pack_to_buffer
-                     (const Raftoral__Engine__CloseGroup *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__close_group__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__CloseGroup *
        raftoral__engine__close_group__unpack
@@ -6610,40 +2385,11 @@ Raftoral__Engine__CloseGroup *
      protobuf_c_message_unpack (&raftoral__engine__close_group__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__close_group__free_unpacked
-                     (Raftoral__Engine__CloseGroup *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__close_group__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__doubt_attempts__init
                      (Raftoral__Engine__DoubtAttempts         *message)
 {
   static const Raftoral__Engine__DoubtAttempts init_value = RAFTORAL__ENGINE__DOUBT_ATTEMPTS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__doubt_attempts__get_packed_size
-                     (const Raftoral__Engine__DoubtAttempts *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__doubt_attempts__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__doubt_attempts__pack
-                     (const Raftoral__Engine__DoubtAttempts *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__doubt_attempts__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__doubt_attempts__pack_to_buffer
-                     (const Raftoral__Engine__DoubtAttempts *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__doubt_attempts__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DoubtAttempts *
        raftoral__engine__doubt_attempts__unpack
@@ -6655,40 +2401,11 @@ Raftoral__Engine__DoubtAttempts *
      protobuf_c_message_unpack (&raftoral__engine__doubt_attempts__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__doubt_attempts__free_unpacked
-                     (Raftoral__Engine__DoubtAttempts *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__doubt_attempts__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__end_doubting__init
                      (Raftoral__Engine__EndDoubting         *message)
 {
   static const Raftoral__Engine__EndDoubting init_value = RAFTORAL__ENGINE__END_DOUBTING__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__end_doubting__get_packed_size
-                     (const Raftoral__Engine__EndDoubting *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_doubting__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__end_doubting__pack
-                     (const Raftoral__Engine__EndDoubting *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_doubting__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__end_doubting__pack_to_buffer
-                     (const Raftoral__Engine__EndDoubting *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_doubting__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__EndDoubting *
        raftoral__engine__end_doubting__unpack
@@ -6700,40 +2417,11 @@ Raftoral__Engine__EndDoubting *
      protobuf_c_message_unpack (&raftoral__engine__end_doubting__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__end_doubting__free_unpacked
-                     (Raftoral__Engine__EndDoubting *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__end_doubting__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__release_restored__init
                      (Raftoral__Engine__ReleaseRestored         *message)
 {
   static const Raftoral__Engine__ReleaseRestored init_value = RAFTORAL__ENGINE__RELEASE_RESTORED__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__release_restored__get_packed_size
-                     (const Raftoral__Engine__ReleaseRestored *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__release_restored__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__release_restored__pack
-                     (const Raftoral__Engine__ReleaseRestored *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__release_restored__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__release_restored__pack_to_buffer
-                     (const Raftoral__Engine__ReleaseRestored *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__release_restored__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ReleaseRestored *
        raftoral__engine__release_restored__unpack
@@ -6745,40 +2433,11 @@ Raftoral__Engine__ReleaseRestored *
      protobuf_c_message_unpack (&raftoral__engine__release_restored__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__release_restored__free_unpacked
-                     (Raftoral__Engine__ReleaseRestored *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__release_restored__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__resume_attempts__init
                      (Raftoral__Engine__ResumeAttempts         *message)
 {
   static const Raftoral__Engine__ResumeAttempts init_value = RAFTORAL__ENGINE__RESUME_ATTEMPTS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__resume_attempts__get_packed_size
-                     (const Raftoral__Engine__ResumeAttempts *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__resume_attempts__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__resume_attempts__pack
-                     (const Raftoral__Engine__ResumeAttempts *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__resume_attempts__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__resume_attempts__pack_to_buffer
-                     (const Raftoral__Engine__ResumeAttempts *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__resume_attempts__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ResumeAttempts *
        raftoral__engine__resume_attempts__unpack
@@ -6790,40 +2449,11 @@ Raftoral__Engine__ResumeAttempts *
      protobuf_c_message_unpack (&raftoral__engine__resume_attempts__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__resume_attempts__free_unpacked
-                     (Raftoral__Engine__ResumeAttempts *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__resume_attempts__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__end_resuming__init
                      (Raftoral__Engine__EndResuming         *message)
 {
   static const Raftoral__Engine__EndResuming init_value = RAFTORAL__ENGINE__END_RESUMING__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__end_resuming__get_packed_size
-                     (const Raftoral__Engine__EndResuming *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_resuming__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__end_resuming__pack
-                     (const Raftoral__Engine__EndResuming *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_resuming__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__end_resuming__pack_to_buffer
-                     (const Raftoral__Engine__EndResuming *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_resuming__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__EndResuming *
        raftoral__engine__end_resuming__unpack
@@ -6835,40 +2465,11 @@ Raftoral__Engine__EndResuming *
      protobuf_c_message_unpack (&raftoral__engine__end_resuming__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__end_resuming__free_unpacked
-                     (Raftoral__Engine__EndResuming *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__end_resuming__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__decide_attempt__init
                      (Raftoral__Engine__DecideAttempt         *message)
 {
   static const Raftoral__Engine__DecideAttempt init_value = RAFTORAL__ENGINE__DECIDE_ATTEMPT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__decide_attempt__get_packed_size
-                     (const Raftoral__Engine__DecideAttempt *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__decide_attempt__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__decide_attempt__pack
-                     (const Raftoral__Engine__DecideAttempt *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__decide_attempt__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__decide_attempt__pack_to_buffer
-                     (const Raftoral__Engine__DecideAttempt *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__decide_attempt__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DecideAttempt *
        raftoral__engine__decide_attempt__unpack
@@ -6880,40 +2481,11 @@ Raftoral__Engine__DecideAttempt *
      protobuf_c_message_unpack (&raftoral__engine__decide_attempt__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__decide_attempt__free_unpacked
-                     (Raftoral__Engine__DecideAttempt *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__decide_attempt__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__answer_step__init
                      (Raftoral__Engine__AnswerStep         *message)
 {
   static const Raftoral__Engine__AnswerStep init_value = RAFTORAL__ENGINE__ANSWER_STEP__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__answer_step__get_packed_size
-                     (const Raftoral__Engine__AnswerStep *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__answer_step__pack
-                     (const Raftoral__Engine__AnswerStep *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__answer_step__pack_to_buffer
-                     (const Raftoral__Engine__AnswerStep *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__AnswerStep *
        raftoral__engine__answer_step__unpack
@@ -6924,15 +2496,6 @@ Raftoral__Engine__AnswerStep *
   return (Raftoral__Engine__AnswerStep *)
      protobuf_c_message_unpack (&raftoral__engine__answer_step__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__answer_step__free_unpacked
-                     (Raftoral__Engine__AnswerStep *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__answer_step__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[106] =
 {

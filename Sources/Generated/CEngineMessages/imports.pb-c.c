@@ -13,26 +13,6 @@ void   raftoral__engine__import_journal__init
   static const Raftoral__Engine__ImportJournal init_value = RAFTORAL__ENGINE__IMPORT_JOURNAL__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__import_journal__get_packed_size
-                     (const Raftoral__Engine__ImportJournal *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__import_journal__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__import_journal__pack
-                     (const Raftoral__Engine__ImportJournal *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__import_journal__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__import_journal__pack_to_buffer
-                     (const Raftoral__Engine__ImportJournal *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__import_journal__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__ImportJournal *
        raftoral__engine__import_journal__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__Engine__ImportJournal *
      protobuf_c_message_unpack (&raftoral__engine__import_journal__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__import_journal__free_unpacked
-                     (Raftoral__Engine__ImportJournal *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__import_journal__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__journal_note__init
                      (Raftoral__Engine__JournalNote         *message)
 {
   static const Raftoral__Engine__JournalNote init_value = RAFTORAL__ENGINE__JOURNAL_NOTE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__journal_note__get_packed_size
-                     (const Raftoral__Engine__JournalNote *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__journal_note__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__journal_note__pack
-                     (const Raftoral__Engine__JournalNote *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__journal_note__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__journal_note__pack_to_buffer
-                     (const Raftoral__Engine__JournalNote *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__journal_note__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__JournalNote *
        raftoral__engine__journal_note__unpack
@@ -88,40 +39,11 @@ Raftoral__Engine__JournalNote *
      protobuf_c_message_unpack (&raftoral__engine__journal_note__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__journal_note__free_unpacked
-                     (Raftoral__Engine__JournalNote *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__journal_note__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__run_transfer__init
                      (Raftoral__Engine__RunTransfer         *message)
 {
   static const Raftoral__Engine__RunTransfer init_value = RAFTORAL__ENGINE__RUN_TRANSFER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__run_transfer__get_packed_size
-                     (const Raftoral__Engine__RunTransfer *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__run_transfer__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__run_transfer__pack
-                     (const Raftoral__Engine__RunTransfer *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__run_transfer__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__run_transfer__pack_to_buffer
-                     (const Raftoral__Engine__RunTransfer *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__run_transfer__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__RunTransfer *
        raftoral__engine__run_transfer__unpack
@@ -133,40 +55,11 @@ Raftoral__Engine__RunTransfer *
      protobuf_c_message_unpack (&raftoral__engine__run_transfer__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__run_transfer__free_unpacked
-                     (Raftoral__Engine__RunTransfer *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__run_transfer__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__begin_import__init
                      (Raftoral__Engine__BeginImport         *message)
 {
   static const Raftoral__Engine__BeginImport init_value = RAFTORAL__ENGINE__BEGIN_IMPORT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__begin_import__get_packed_size
-                     (const Raftoral__Engine__BeginImport *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__begin_import__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__begin_import__pack
-                     (const Raftoral__Engine__BeginImport *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__begin_import__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__begin_import__pack_to_buffer
-                     (const Raftoral__Engine__BeginImport *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__begin_import__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__BeginImport *
        raftoral__engine__begin_import__unpack
@@ -178,40 +71,11 @@ Raftoral__Engine__BeginImport *
      protobuf_c_message_unpack (&raftoral__engine__begin_import__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__begin_import__free_unpacked
-                     (Raftoral__Engine__BeginImport *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__begin_import__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__update_import__init
                      (Raftoral__Engine__UpdateImport         *message)
 {
   static const Raftoral__Engine__UpdateImport init_value = RAFTORAL__ENGINE__UPDATE_IMPORT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__update_import__get_packed_size
-                     (const Raftoral__Engine__UpdateImport *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__update_import__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__update_import__pack
-                     (const Raftoral__Engine__UpdateImport *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__update_import__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__update_import__pack_to_buffer
-                     (const Raftoral__Engine__UpdateImport *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__update_import__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__UpdateImport *
        raftoral__engine__update_import__unpack
@@ -223,40 +87,11 @@ Raftoral__Engine__UpdateImport *
      protobuf_c_message_unpack (&raftoral__engine__update_import__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__update_import__free_unpacked
-                     (Raftoral__Engine__UpdateImport *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__update_import__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__import_run__init
                      (Raftoral__Engine__ImportRun         *message)
 {
   static const Raftoral__Engine__ImportRun init_value = RAFTORAL__ENGINE__IMPORT_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__import_run__get_packed_size
-                     (const Raftoral__Engine__ImportRun *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__import_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__import_run__pack
-                     (const Raftoral__Engine__ImportRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__import_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__import_run__pack_to_buffer
-                     (const Raftoral__Engine__ImportRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__import_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ImportRun *
        raftoral__engine__import_run__unpack
@@ -268,40 +103,11 @@ Raftoral__Engine__ImportRun *
      protobuf_c_message_unpack (&raftoral__engine__import_run__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__import_run__free_unpacked
-                     (Raftoral__Engine__ImportRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__import_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__import_content__init
                      (Raftoral__Engine__ImportContent         *message)
 {
   static const Raftoral__Engine__ImportContent init_value = RAFTORAL__ENGINE__IMPORT_CONTENT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__import_content__get_packed_size
-                     (const Raftoral__Engine__ImportContent *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__import_content__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__import_content__pack
-                     (const Raftoral__Engine__ImportContent *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__import_content__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__import_content__pack_to_buffer
-                     (const Raftoral__Engine__ImportContent *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__import_content__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ImportContent *
        raftoral__engine__import_content__unpack
@@ -313,40 +119,11 @@ Raftoral__Engine__ImportContent *
      protobuf_c_message_unpack (&raftoral__engine__import_content__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__import_content__free_unpacked
-                     (Raftoral__Engine__ImportContent *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__import_content__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__mark_run__init
                      (Raftoral__Engine__MarkRun         *message)
 {
   static const Raftoral__Engine__MarkRun init_value = RAFTORAL__ENGINE__MARK_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__mark_run__get_packed_size
-                     (const Raftoral__Engine__MarkRun *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__mark_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__mark_run__pack
-                     (const Raftoral__Engine__MarkRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__mark_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__mark_run__pack_to_buffer
-                     (const Raftoral__Engine__MarkRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__mark_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__MarkRun *
        raftoral__engine__mark_run__unpack
@@ -358,40 +135,11 @@ Raftoral__Engine__MarkRun *
      protobuf_c_message_unpack (&raftoral__engine__mark_run__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__mark_run__free_unpacked
-                     (Raftoral__Engine__MarkRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__mark_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__hold_run__init
                      (Raftoral__Engine__HoldRun         *message)
 {
   static const Raftoral__Engine__HoldRun init_value = RAFTORAL__ENGINE__HOLD_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__hold_run__get_packed_size
-                     (const Raftoral__Engine__HoldRun *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__hold_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__hold_run__pack
-                     (const Raftoral__Engine__HoldRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__hold_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__hold_run__pack_to_buffer
-                     (const Raftoral__Engine__HoldRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__hold_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__HoldRun *
        raftoral__engine__hold_run__unpack
@@ -403,40 +151,11 @@ Raftoral__Engine__HoldRun *
      protobuf_c_message_unpack (&raftoral__engine__hold_run__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__hold_run__free_unpacked
-                     (Raftoral__Engine__HoldRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__hold_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__release_run__init
                      (Raftoral__Engine__ReleaseRun         *message)
 {
   static const Raftoral__Engine__ReleaseRun init_value = RAFTORAL__ENGINE__RELEASE_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__release_run__get_packed_size
-                     (const Raftoral__Engine__ReleaseRun *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__release_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__release_run__pack
-                     (const Raftoral__Engine__ReleaseRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__release_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__release_run__pack_to_buffer
-                     (const Raftoral__Engine__ReleaseRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__release_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ReleaseRun *
        raftoral__engine__release_run__unpack
@@ -448,40 +167,11 @@ Raftoral__Engine__ReleaseRun *
      protobuf_c_message_unpack (&raftoral__engine__release_run__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__release_run__free_unpacked
-                     (Raftoral__Engine__ReleaseRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__release_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__discard_run__init
                      (Raftoral__Engine__DiscardRun         *message)
 {
   static const Raftoral__Engine__DiscardRun init_value = RAFTORAL__ENGINE__DISCARD_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__discard_run__get_packed_size
-                     (const Raftoral__Engine__DiscardRun *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__discard_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__discard_run__pack
-                     (const Raftoral__Engine__DiscardRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__discard_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__discard_run__pack_to_buffer
-                     (const Raftoral__Engine__DiscardRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__discard_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DiscardRun *
        raftoral__engine__discard_run__unpack
@@ -493,40 +183,11 @@ Raftoral__Engine__DiscardRun *
      protobuf_c_message_unpack (&raftoral__engine__discard_run__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__discard_run__free_unpacked
-                     (Raftoral__Engine__DiscardRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__discard_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__gate__init
                      (Raftoral__Engine__Gate         *message)
 {
   static const Raftoral__Engine__Gate init_value = RAFTORAL__ENGINE__GATE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__gate__get_packed_size
-                     (const Raftoral__Engine__Gate *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__gate__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__gate__pack
-                     (const Raftoral__Engine__Gate *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__gate__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__gate__pack_to_buffer
-                     (const Raftoral__Engine__Gate *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__gate__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__Gate *
        raftoral__engine__gate__unpack
@@ -538,40 +199,11 @@ Raftoral__Engine__Gate *
      protobuf_c_message_unpack (&raftoral__engine__gate__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__gate__free_unpacked
-                     (Raftoral__Engine__Gate *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__gate__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__gate_class__init
                      (Raftoral__Engine__GateClass         *message)
 {
   static const Raftoral__Engine__GateClass init_value = RAFTORAL__ENGINE__GATE_CLASS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__gate_class__get_packed_size
-                     (const Raftoral__Engine__GateClass *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__gate_class__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__gate_class__pack
-                     (const Raftoral__Engine__GateClass *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__gate_class__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__gate_class__pack_to_buffer
-                     (const Raftoral__Engine__GateClass *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__gate_class__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__GateClass *
        raftoral__engine__gate_class__unpack
@@ -583,40 +215,11 @@ Raftoral__Engine__GateClass *
      protobuf_c_message_unpack (&raftoral__engine__gate_class__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__gate_class__free_unpacked
-                     (Raftoral__Engine__GateClass *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__gate_class__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__set_gate__init
                      (Raftoral__Engine__SetGate         *message)
 {
   static const Raftoral__Engine__SetGate init_value = RAFTORAL__ENGINE__SET_GATE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__set_gate__get_packed_size
-                     (const Raftoral__Engine__SetGate *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__set_gate__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__set_gate__pack
-                     (const Raftoral__Engine__SetGate *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__set_gate__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__set_gate__pack_to_buffer
-                     (const Raftoral__Engine__SetGate *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__set_gate__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__SetGate *
        raftoral__engine__set_gate__unpack
@@ -627,15 +230,6 @@ Raftoral__Engine__SetGate *
   return (Raftoral__Engine__SetGate *)
      protobuf_c_message_unpack (&raftoral__engine__set_gate__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__set_gate__free_unpacked
-                     (Raftoral__Engine__SetGate *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__set_gate__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__engine__import_journal__field_descriptors[14] =
 {

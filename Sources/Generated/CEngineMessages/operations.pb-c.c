@@ -13,26 +13,6 @@ void   raftoral__engine__put_endpoint__init
   static const Raftoral__Engine__PutEndpoint init_value = RAFTORAL__ENGINE__PUT_ENDPOINT__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__put_endpoint__get_packed_size
-                     (const Raftoral__Engine__PutEndpoint *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__put_endpoint__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__put_endpoint__pack
-                     (const Raftoral__Engine__PutEndpoint *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__put_endpoint__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__put_endpoint__pack_to_buffer
-                     (const Raftoral__Engine__PutEndpoint *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__put_endpoint__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__PutEndpoint *
        raftoral__engine__put_endpoint__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__Engine__PutEndpoint *
      protobuf_c_message_unpack (&raftoral__engine__put_endpoint__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__put_endpoint__free_unpacked
-                     (Raftoral__Engine__PutEndpoint *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__put_endpoint__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__delete_endpoint__init
                      (Raftoral__Engine__DeleteEndpoint         *message)
 {
   static const Raftoral__Engine__DeleteEndpoint init_value = RAFTORAL__ENGINE__DELETE_ENDPOINT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__delete_endpoint__get_packed_size
-                     (const Raftoral__Engine__DeleteEndpoint *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_endpoint__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__delete_endpoint__pack
-                     (const Raftoral__Engine__DeleteEndpoint *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_endpoint__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__delete_endpoint__pack_to_buffer
-                     (const Raftoral__Engine__DeleteEndpoint *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_endpoint__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DeleteEndpoint *
        raftoral__engine__delete_endpoint__unpack
@@ -88,40 +39,11 @@ Raftoral__Engine__DeleteEndpoint *
      protobuf_c_message_unpack (&raftoral__engine__delete_endpoint__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__delete_endpoint__free_unpacked
-                     (Raftoral__Engine__DeleteEndpoint *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__delete_endpoint__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__endpoint_changes__init
                      (Raftoral__Engine__EndpointChanges         *message)
 {
   static const Raftoral__Engine__EndpointChanges init_value = RAFTORAL__ENGINE__ENDPOINT_CHANGES__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__endpoint_changes__get_packed_size
-                     (const Raftoral__Engine__EndpointChanges *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__endpoint_changes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__endpoint_changes__pack
-                     (const Raftoral__Engine__EndpointChanges *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__endpoint_changes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__endpoint_changes__pack_to_buffer
-                     (const Raftoral__Engine__EndpointChanges *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__endpoint_changes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__EndpointChanges *
        raftoral__engine__endpoint_changes__unpack
@@ -133,40 +55,11 @@ Raftoral__Engine__EndpointChanges *
      protobuf_c_message_unpack (&raftoral__engine__endpoint_changes__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__endpoint_changes__free_unpacked
-                     (Raftoral__Engine__EndpointChanges *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__endpoint_changes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__end_nexus_attempt__init
                      (Raftoral__Engine__EndNexusAttempt         *message)
 {
   static const Raftoral__Engine__EndNexusAttempt init_value = RAFTORAL__ENGINE__END_NEXUS_ATTEMPT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__end_nexus_attempt__get_packed_size
-                     (const Raftoral__Engine__EndNexusAttempt *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_nexus_attempt__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__end_nexus_attempt__pack
-                     (const Raftoral__Engine__EndNexusAttempt *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_nexus_attempt__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__end_nexus_attempt__pack_to_buffer
-                     (const Raftoral__Engine__EndNexusAttempt *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__end_nexus_attempt__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__EndNexusAttempt *
        raftoral__engine__end_nexus_attempt__unpack
@@ -178,40 +71,11 @@ Raftoral__Engine__EndNexusAttempt *
      protobuf_c_message_unpack (&raftoral__engine__end_nexus_attempt__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__end_nexus_attempt__free_unpacked
-                     (Raftoral__Engine__EndNexusAttempt *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__end_nexus_attempt__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__complete_operation__init
                      (Raftoral__Engine__CompleteOperation         *message)
 {
   static const Raftoral__Engine__CompleteOperation init_value = RAFTORAL__ENGINE__COMPLETE_OPERATION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__complete_operation__get_packed_size
-                     (const Raftoral__Engine__CompleteOperation *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__complete_operation__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__complete_operation__pack
-                     (const Raftoral__Engine__CompleteOperation *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__complete_operation__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__complete_operation__pack_to_buffer
-                     (const Raftoral__Engine__CompleteOperation *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__complete_operation__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__CompleteOperation *
        raftoral__engine__complete_operation__unpack
@@ -223,40 +87,11 @@ Raftoral__Engine__CompleteOperation *
      protobuf_c_message_unpack (&raftoral__engine__complete_operation__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__complete_operation__free_unpacked
-                     (Raftoral__Engine__CompleteOperation *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__complete_operation__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__resend_callbacks__init
                      (Raftoral__Engine__ResendCallbacks         *message)
 {
   static const Raftoral__Engine__ResendCallbacks init_value = RAFTORAL__ENGINE__RESEND_CALLBACKS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__resend_callbacks__get_packed_size
-                     (const Raftoral__Engine__ResendCallbacks *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__resend_callbacks__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__resend_callbacks__pack
-                     (const Raftoral__Engine__ResendCallbacks *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__resend_callbacks__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__resend_callbacks__pack_to_buffer
-                     (const Raftoral__Engine__ResendCallbacks *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__resend_callbacks__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ResendCallbacks *
        raftoral__engine__resend_callbacks__unpack
@@ -268,40 +103,11 @@ Raftoral__Engine__ResendCallbacks *
      protobuf_c_message_unpack (&raftoral__engine__resend_callbacks__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__resend_callbacks__free_unpacked
-                     (Raftoral__Engine__ResendCallbacks *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__resend_callbacks__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__nexus_outcome__init
                      (Raftoral__Engine__NexusOutcome         *message)
 {
   static const Raftoral__Engine__NexusOutcome init_value = RAFTORAL__ENGINE__NEXUS_OUTCOME__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__nexus_outcome__get_packed_size
-                     (const Raftoral__Engine__NexusOutcome *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__nexus_outcome__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__nexus_outcome__pack
-                     (const Raftoral__Engine__NexusOutcome *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__nexus_outcome__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__nexus_outcome__pack_to_buffer
-                     (const Raftoral__Engine__NexusOutcome *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__nexus_outcome__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__NexusOutcome *
        raftoral__engine__nexus_outcome__unpack
@@ -313,40 +119,11 @@ Raftoral__Engine__NexusOutcome *
      protobuf_c_message_unpack (&raftoral__engine__nexus_outcome__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__nexus_outcome__free_unpacked
-                     (Raftoral__Engine__NexusOutcome *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__nexus_outcome__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__nexus_attempts__init
                      (Raftoral__Engine__NexusAttempts         *message)
 {
   static const Raftoral__Engine__NexusAttempts init_value = RAFTORAL__ENGINE__NEXUS_ATTEMPTS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__nexus_attempts__get_packed_size
-                     (const Raftoral__Engine__NexusAttempts *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__nexus_attempts__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__nexus_attempts__pack
-                     (const Raftoral__Engine__NexusAttempts *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__nexus_attempts__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__nexus_attempts__pack_to_buffer
-                     (const Raftoral__Engine__NexusAttempts *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__nexus_attempts__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__NexusAttempts *
        raftoral__engine__nexus_attempts__unpack
@@ -358,40 +135,11 @@ Raftoral__Engine__NexusAttempts *
      protobuf_c_message_unpack (&raftoral__engine__nexus_attempts__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__nexus_attempts__free_unpacked
-                     (Raftoral__Engine__NexusAttempts *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__nexus_attempts__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__pending_operation__init
                      (Raftoral__Engine__PendingOperation         *message)
 {
   static const Raftoral__Engine__PendingOperation init_value = RAFTORAL__ENGINE__PENDING_OPERATION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__pending_operation__get_packed_size
-                     (const Raftoral__Engine__PendingOperation *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_operation__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__pending_operation__pack
-                     (const Raftoral__Engine__PendingOperation *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_operation__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__pending_operation__pack_to_buffer
-                     (const Raftoral__Engine__PendingOperation *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_operation__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__PendingOperation *
        raftoral__engine__pending_operation__unpack
@@ -403,40 +151,11 @@ Raftoral__Engine__PendingOperation *
      protobuf_c_message_unpack (&raftoral__engine__pending_operation__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__pending_operation__free_unpacked
-                     (Raftoral__Engine__PendingOperation *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__pending_operation__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__operation_cancellation__init
                      (Raftoral__Engine__OperationCancellation         *message)
 {
   static const Raftoral__Engine__OperationCancellation init_value = RAFTORAL__ENGINE__OPERATION_CANCELLATION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__operation_cancellation__get_packed_size
-                     (const Raftoral__Engine__OperationCancellation *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__operation_cancellation__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__operation_cancellation__pack
-                     (const Raftoral__Engine__OperationCancellation *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__operation_cancellation__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__operation_cancellation__pack_to_buffer
-                     (const Raftoral__Engine__OperationCancellation *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__operation_cancellation__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__OperationCancellation *
        raftoral__engine__operation_cancellation__unpack
@@ -448,40 +167,11 @@ Raftoral__Engine__OperationCancellation *
      protobuf_c_message_unpack (&raftoral__engine__operation_cancellation__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__operation_cancellation__free_unpacked
-                     (Raftoral__Engine__OperationCancellation *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__operation_cancellation__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__operation_reference__init
                      (Raftoral__Engine__OperationReference         *message)
 {
   static const Raftoral__Engine__OperationReference init_value = RAFTORAL__ENGINE__OPERATION_REFERENCE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__operation_reference__get_packed_size
-                     (const Raftoral__Engine__OperationReference *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__operation_reference__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__operation_reference__pack
-                     (const Raftoral__Engine__OperationReference *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__operation_reference__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__operation_reference__pack_to_buffer
-                     (const Raftoral__Engine__OperationReference *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__operation_reference__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__OperationReference *
        raftoral__engine__operation_reference__unpack
@@ -493,40 +183,11 @@ Raftoral__Engine__OperationReference *
      protobuf_c_message_unpack (&raftoral__engine__operation_reference__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__operation_reference__free_unpacked
-                     (Raftoral__Engine__OperationReference *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__operation_reference__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__pending_callback__init
                      (Raftoral__Engine__PendingCallback         *message)
 {
   static const Raftoral__Engine__PendingCallback init_value = RAFTORAL__ENGINE__PENDING_CALLBACK__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__pending_callback__get_packed_size
-                     (const Raftoral__Engine__PendingCallback *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_callback__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__pending_callback__pack
-                     (const Raftoral__Engine__PendingCallback *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_callback__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__pending_callback__pack_to_buffer
-                     (const Raftoral__Engine__PendingCallback *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_callback__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__PendingCallback *
        raftoral__engine__pending_callback__unpack
@@ -538,40 +199,11 @@ Raftoral__Engine__PendingCallback *
      protobuf_c_message_unpack (&raftoral__engine__pending_callback__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__pending_callback__free_unpacked
-                     (Raftoral__Engine__PendingCallback *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__pending_callback__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__operation_completion__init
                      (Raftoral__Engine__OperationCompletion         *message)
 {
   static const Raftoral__Engine__OperationCompletion init_value = RAFTORAL__ENGINE__OPERATION_COMPLETION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__operation_completion__get_packed_size
-                     (const Raftoral__Engine__OperationCompletion *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__operation_completion__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__operation_completion__pack
-                     (const Raftoral__Engine__OperationCompletion *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__operation_completion__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__operation_completion__pack_to_buffer
-                     (const Raftoral__Engine__OperationCompletion *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__operation_completion__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__OperationCompletion *
        raftoral__engine__operation_completion__unpack
@@ -582,15 +214,6 @@ Raftoral__Engine__OperationCompletion *
   return (Raftoral__Engine__OperationCompletion *)
      protobuf_c_message_unpack (&raftoral__engine__operation_completion__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__operation_completion__free_unpacked
-                     (Raftoral__Engine__OperationCompletion *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__operation_completion__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__engine__put_endpoint__field_descriptors[5] =
 {

@@ -13,26 +13,6 @@ void   raftoral__engine__create_schedule__init
   static const Raftoral__Engine__CreateSchedule init_value = RAFTORAL__ENGINE__CREATE_SCHEDULE__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__create_schedule__get_packed_size
-                     (const Raftoral__Engine__CreateSchedule *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__create_schedule__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__create_schedule__pack
-                     (const Raftoral__Engine__CreateSchedule *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__create_schedule__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__create_schedule__pack_to_buffer
-                     (const Raftoral__Engine__CreateSchedule *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__create_schedule__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__CreateSchedule *
        raftoral__engine__create_schedule__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__Engine__CreateSchedule *
      protobuf_c_message_unpack (&raftoral__engine__create_schedule__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__create_schedule__free_unpacked
-                     (Raftoral__Engine__CreateSchedule *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__create_schedule__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__update_schedule__init
                      (Raftoral__Engine__UpdateSchedule         *message)
 {
   static const Raftoral__Engine__UpdateSchedule init_value = RAFTORAL__ENGINE__UPDATE_SCHEDULE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__update_schedule__get_packed_size
-                     (const Raftoral__Engine__UpdateSchedule *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__update_schedule__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__update_schedule__pack
-                     (const Raftoral__Engine__UpdateSchedule *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__update_schedule__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__update_schedule__pack_to_buffer
-                     (const Raftoral__Engine__UpdateSchedule *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__update_schedule__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__UpdateSchedule *
        raftoral__engine__update_schedule__unpack
@@ -88,40 +39,11 @@ Raftoral__Engine__UpdateSchedule *
      protobuf_c_message_unpack (&raftoral__engine__update_schedule__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__update_schedule__free_unpacked
-                     (Raftoral__Engine__UpdateSchedule *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__update_schedule__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__patch_schedule__init
                      (Raftoral__Engine__PatchSchedule         *message)
 {
   static const Raftoral__Engine__PatchSchedule init_value = RAFTORAL__ENGINE__PATCH_SCHEDULE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__patch_schedule__get_packed_size
-                     (const Raftoral__Engine__PatchSchedule *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__patch_schedule__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__patch_schedule__pack
-                     (const Raftoral__Engine__PatchSchedule *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__patch_schedule__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__patch_schedule__pack_to_buffer
-                     (const Raftoral__Engine__PatchSchedule *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__patch_schedule__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__PatchSchedule *
        raftoral__engine__patch_schedule__unpack
@@ -133,40 +55,11 @@ Raftoral__Engine__PatchSchedule *
      protobuf_c_message_unpack (&raftoral__engine__patch_schedule__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__patch_schedule__free_unpacked
-                     (Raftoral__Engine__PatchSchedule *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__patch_schedule__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__delete_schedule__init
                      (Raftoral__Engine__DeleteSchedule         *message)
 {
   static const Raftoral__Engine__DeleteSchedule init_value = RAFTORAL__ENGINE__DELETE_SCHEDULE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__delete_schedule__get_packed_size
-                     (const Raftoral__Engine__DeleteSchedule *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_schedule__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__delete_schedule__pack
-                     (const Raftoral__Engine__DeleteSchedule *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_schedule__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__delete_schedule__pack_to_buffer
-                     (const Raftoral__Engine__DeleteSchedule *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_schedule__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DeleteSchedule *
        raftoral__engine__delete_schedule__unpack
@@ -178,40 +71,11 @@ Raftoral__Engine__DeleteSchedule *
      protobuf_c_message_unpack (&raftoral__engine__delete_schedule__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__delete_schedule__free_unpacked
-                     (Raftoral__Engine__DeleteSchedule *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__delete_schedule__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__advance_schedule__init
                      (Raftoral__Engine__AdvanceSchedule         *message)
 {
   static const Raftoral__Engine__AdvanceSchedule init_value = RAFTORAL__ENGINE__ADVANCE_SCHEDULE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__advance_schedule__get_packed_size
-                     (const Raftoral__Engine__AdvanceSchedule *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__advance_schedule__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__advance_schedule__pack
-                     (const Raftoral__Engine__AdvanceSchedule *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__advance_schedule__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__advance_schedule__pack_to_buffer
-                     (const Raftoral__Engine__AdvanceSchedule *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__advance_schedule__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__AdvanceSchedule *
        raftoral__engine__advance_schedule__unpack
@@ -223,40 +87,11 @@ Raftoral__Engine__AdvanceSchedule *
      protobuf_c_message_unpack (&raftoral__engine__advance_schedule__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__advance_schedule__free_unpacked
-                     (Raftoral__Engine__AdvanceSchedule *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__advance_schedule__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__import_schedule__init
                      (Raftoral__Engine__ImportSchedule         *message)
 {
   static const Raftoral__Engine__ImportSchedule init_value = RAFTORAL__ENGINE__IMPORT_SCHEDULE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__import_schedule__get_packed_size
-                     (const Raftoral__Engine__ImportSchedule *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__import_schedule__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__import_schedule__pack
-                     (const Raftoral__Engine__ImportSchedule *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__import_schedule__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__import_schedule__pack_to_buffer
-                     (const Raftoral__Engine__ImportSchedule *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__import_schedule__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ImportSchedule *
        raftoral__engine__import_schedule__unpack
@@ -268,40 +103,11 @@ Raftoral__Engine__ImportSchedule *
      protobuf_c_message_unpack (&raftoral__engine__import_schedule__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__import_schedule__free_unpacked
-                     (Raftoral__Engine__ImportSchedule *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__import_schedule__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__set_time_zone__init
                      (Raftoral__Engine__SetTimeZone         *message)
 {
   static const Raftoral__Engine__SetTimeZone init_value = RAFTORAL__ENGINE__SET_TIME_ZONE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__set_time_zone__get_packed_size
-                     (const Raftoral__Engine__SetTimeZone *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__set_time_zone__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__set_time_zone__pack
-                     (const Raftoral__Engine__SetTimeZone *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__set_time_zone__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__set_time_zone__pack_to_buffer
-                     (const Raftoral__Engine__SetTimeZone *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__set_time_zone__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__SetTimeZone *
        raftoral__engine__set_time_zone__unpack
@@ -313,40 +119,11 @@ Raftoral__Engine__SetTimeZone *
      protobuf_c_message_unpack (&raftoral__engine__set_time_zone__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__set_time_zone__free_unpacked
-                     (Raftoral__Engine__SetTimeZone *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__set_time_zone__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__time_zone_rules__init
                      (Raftoral__Engine__TimeZoneRules         *message)
 {
   static const Raftoral__Engine__TimeZoneRules init_value = RAFTORAL__ENGINE__TIME_ZONE_RULES__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__time_zone_rules__get_packed_size
-                     (const Raftoral__Engine__TimeZoneRules *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__time_zone_rules__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__time_zone_rules__pack
-                     (const Raftoral__Engine__TimeZoneRules *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__time_zone_rules__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__time_zone_rules__pack_to_buffer
-                     (const Raftoral__Engine__TimeZoneRules *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__time_zone_rules__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__TimeZoneRules *
        raftoral__engine__time_zone_rules__unpack
@@ -358,40 +135,11 @@ Raftoral__Engine__TimeZoneRules *
      protobuf_c_message_unpack (&raftoral__engine__time_zone_rules__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__time_zone_rules__free_unpacked
-                     (Raftoral__Engine__TimeZoneRules *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__time_zone_rules__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__schedule_definition__init
                      (Raftoral__Engine__ScheduleDefinition         *message)
 {
   static const Raftoral__Engine__ScheduleDefinition init_value = RAFTORAL__ENGINE__SCHEDULE_DEFINITION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__schedule_definition__get_packed_size
-                     (const Raftoral__Engine__ScheduleDefinition *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_definition__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__schedule_definition__pack
-                     (const Raftoral__Engine__ScheduleDefinition *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_definition__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__schedule_definition__pack_to_buffer
-                     (const Raftoral__Engine__ScheduleDefinition *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_definition__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ScheduleDefinition *
        raftoral__engine__schedule_definition__unpack
@@ -403,40 +151,11 @@ Raftoral__Engine__ScheduleDefinition *
      protobuf_c_message_unpack (&raftoral__engine__schedule_definition__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__schedule_definition__free_unpacked
-                     (Raftoral__Engine__ScheduleDefinition *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__schedule_definition__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__schedule_progress__init
                      (Raftoral__Engine__ScheduleProgress         *message)
 {
   static const Raftoral__Engine__ScheduleProgress init_value = RAFTORAL__ENGINE__SCHEDULE_PROGRESS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__schedule_progress__get_packed_size
-                     (const Raftoral__Engine__ScheduleProgress *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_progress__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__schedule_progress__pack
-                     (const Raftoral__Engine__ScheduleProgress *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_progress__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__schedule_progress__pack_to_buffer
-                     (const Raftoral__Engine__ScheduleProgress *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_progress__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ScheduleProgress *
        raftoral__engine__schedule_progress__unpack
@@ -448,40 +167,11 @@ Raftoral__Engine__ScheduleProgress *
      protobuf_c_message_unpack (&raftoral__engine__schedule_progress__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__schedule_progress__free_unpacked
-                     (Raftoral__Engine__ScheduleProgress *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__schedule_progress__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__remote_runs__init
                      (Raftoral__Engine__RemoteRuns         *message)
 {
   static const Raftoral__Engine__RemoteRuns init_value = RAFTORAL__ENGINE__REMOTE_RUNS__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__remote_runs__get_packed_size
-                     (const Raftoral__Engine__RemoteRuns *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__remote_runs__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__remote_runs__pack
-                     (const Raftoral__Engine__RemoteRuns *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__remote_runs__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__remote_runs__pack_to_buffer
-                     (const Raftoral__Engine__RemoteRuns *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__remote_runs__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__RemoteRuns *
        raftoral__engine__remote_runs__unpack
@@ -493,40 +183,11 @@ Raftoral__Engine__RemoteRuns *
      protobuf_c_message_unpack (&raftoral__engine__remote_runs__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__remote_runs__free_unpacked
-                     (Raftoral__Engine__RemoteRuns *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__remote_runs__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__pending_order__init
                      (Raftoral__Engine__PendingOrder         *message)
 {
   static const Raftoral__Engine__PendingOrder init_value = RAFTORAL__ENGINE__PENDING_ORDER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__pending_order__get_packed_size
-                     (const Raftoral__Engine__PendingOrder *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_order__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__pending_order__pack
-                     (const Raftoral__Engine__PendingOrder *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_order__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__pending_order__pack_to_buffer
-                     (const Raftoral__Engine__PendingOrder *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_order__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__PendingOrder *
        raftoral__engine__pending_order__unpack
@@ -538,40 +199,11 @@ Raftoral__Engine__PendingOrder *
      protobuf_c_message_unpack (&raftoral__engine__pending_order__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__pending_order__free_unpacked
-                     (Raftoral__Engine__PendingOrder *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__pending_order__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__heard_chain__init
                      (Raftoral__Engine__HeardChain         *message)
 {
   static const Raftoral__Engine__HeardChain init_value = RAFTORAL__ENGINE__HEARD_CHAIN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__heard_chain__get_packed_size
-                     (const Raftoral__Engine__HeardChain *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__heard_chain__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__heard_chain__pack
-                     (const Raftoral__Engine__HeardChain *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__heard_chain__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__heard_chain__pack_to_buffer
-                     (const Raftoral__Engine__HeardChain *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__heard_chain__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__HeardChain *
        raftoral__engine__heard_chain__unpack
@@ -583,40 +215,11 @@ Raftoral__Engine__HeardChain *
      protobuf_c_message_unpack (&raftoral__engine__heard_chain__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__heard_chain__free_unpacked
-                     (Raftoral__Engine__HeardChain *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__heard_chain__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__schedule_order__init
                      (Raftoral__Engine__ScheduleOrder         *message)
 {
   static const Raftoral__Engine__ScheduleOrder init_value = RAFTORAL__ENGINE__SCHEDULE_ORDER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__schedule_order__get_packed_size
-                     (const Raftoral__Engine__ScheduleOrder *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_order__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__schedule_order__pack
-                     (const Raftoral__Engine__ScheduleOrder *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_order__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__schedule_order__pack_to_buffer
-                     (const Raftoral__Engine__ScheduleOrder *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_order__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ScheduleOrder *
        raftoral__engine__schedule_order__unpack
@@ -628,40 +231,11 @@ Raftoral__Engine__ScheduleOrder *
      protobuf_c_message_unpack (&raftoral__engine__schedule_order__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__schedule_order__free_unpacked
-                     (Raftoral__Engine__ScheduleOrder *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__schedule_order__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__order_answer__init
                      (Raftoral__Engine__OrderAnswer         *message)
 {
   static const Raftoral__Engine__OrderAnswer init_value = RAFTORAL__ENGINE__ORDER_ANSWER__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__order_answer__get_packed_size
-                     (const Raftoral__Engine__OrderAnswer *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__order_answer__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__order_answer__pack
-                     (const Raftoral__Engine__OrderAnswer *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__order_answer__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__order_answer__pack_to_buffer
-                     (const Raftoral__Engine__OrderAnswer *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__order_answer__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__OrderAnswer *
        raftoral__engine__order_answer__unpack
@@ -673,40 +247,11 @@ Raftoral__Engine__OrderAnswer *
      protobuf_c_message_unpack (&raftoral__engine__order_answer__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__order_answer__free_unpacked
-                     (Raftoral__Engine__OrderAnswer *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__order_answer__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__schedule_report__init
                      (Raftoral__Engine__ScheduleReport         *message)
 {
   static const Raftoral__Engine__ScheduleReport init_value = RAFTORAL__ENGINE__SCHEDULE_REPORT__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__schedule_report__get_packed_size
-                     (const Raftoral__Engine__ScheduleReport *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_report__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__schedule_report__pack
-                     (const Raftoral__Engine__ScheduleReport *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_report__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__schedule_report__pack_to_buffer
-                     (const Raftoral__Engine__ScheduleReport *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_report__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ScheduleReport *
        raftoral__engine__schedule_report__unpack
@@ -718,40 +263,11 @@ Raftoral__Engine__ScheduleReport *
      protobuf_c_message_unpack (&raftoral__engine__schedule_report__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__schedule_report__free_unpacked
-                     (Raftoral__Engine__ScheduleReport *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__schedule_report__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__past_pause__init
                      (Raftoral__Engine__PastPause         *message)
 {
   static const Raftoral__Engine__PastPause init_value = RAFTORAL__ENGINE__PAST_PAUSE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__past_pause__get_packed_size
-                     (const Raftoral__Engine__PastPause *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__past_pause__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__past_pause__pack
-                     (const Raftoral__Engine__PastPause *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__past_pause__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__past_pause__pack_to_buffer
-                     (const Raftoral__Engine__PastPause *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__past_pause__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__PastPause *
        raftoral__engine__past_pause__unpack
@@ -763,40 +279,11 @@ Raftoral__Engine__PastPause *
      protobuf_c_message_unpack (&raftoral__engine__past_pause__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__past_pause__free_unpacked
-                     (Raftoral__Engine__PastPause *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__past_pause__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__buffered_action__init
                      (Raftoral__Engine__BufferedAction         *message)
 {
   static const Raftoral__Engine__BufferedAction init_value = RAFTORAL__ENGINE__BUFFERED_ACTION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__buffered_action__get_packed_size
-                     (const Raftoral__Engine__BufferedAction *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__buffered_action__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__buffered_action__pack
-                     (const Raftoral__Engine__BufferedAction *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__buffered_action__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__buffered_action__pack_to_buffer
-                     (const Raftoral__Engine__BufferedAction *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__buffered_action__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__BufferedAction *
        raftoral__engine__buffered_action__unpack
@@ -808,40 +295,11 @@ Raftoral__Engine__BufferedAction *
      protobuf_c_message_unpack (&raftoral__engine__buffered_action__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__buffered_action__free_unpacked
-                     (Raftoral__Engine__BufferedAction *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__buffered_action__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__pending_backfill__init
                      (Raftoral__Engine__PendingBackfill         *message)
 {
   static const Raftoral__Engine__PendingBackfill init_value = RAFTORAL__ENGINE__PENDING_BACKFILL__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__pending_backfill__get_packed_size
-                     (const Raftoral__Engine__PendingBackfill *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_backfill__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__pending_backfill__pack
-                     (const Raftoral__Engine__PendingBackfill *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_backfill__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__pending_backfill__pack_to_buffer
-                     (const Raftoral__Engine__PendingBackfill *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__pending_backfill__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__PendingBackfill *
        raftoral__engine__pending_backfill__unpack
@@ -853,40 +311,11 @@ Raftoral__Engine__PendingBackfill *
      protobuf_c_message_unpack (&raftoral__engine__pending_backfill__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__pending_backfill__free_unpacked
-                     (Raftoral__Engine__PendingBackfill *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__pending_backfill__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__scheduled_run__init
                      (Raftoral__Engine__ScheduledRun         *message)
 {
   static const Raftoral__Engine__ScheduledRun init_value = RAFTORAL__ENGINE__SCHEDULED_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__scheduled_run__get_packed_size
-                     (const Raftoral__Engine__ScheduledRun *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__scheduled_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__scheduled_run__pack
-                     (const Raftoral__Engine__ScheduledRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__scheduled_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__scheduled_run__pack_to_buffer
-                     (const Raftoral__Engine__ScheduledRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__scheduled_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ScheduledRun *
        raftoral__engine__scheduled_run__unpack
@@ -898,40 +327,11 @@ Raftoral__Engine__ScheduledRun *
      protobuf_c_message_unpack (&raftoral__engine__scheduled_run__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__scheduled_run__free_unpacked
-                     (Raftoral__Engine__ScheduledRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__scheduled_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__schedule_outcome__init
                      (Raftoral__Engine__ScheduleOutcome         *message)
 {
   static const Raftoral__Engine__ScheduleOutcome init_value = RAFTORAL__ENGINE__SCHEDULE_OUTCOME__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__schedule_outcome__get_packed_size
-                     (const Raftoral__Engine__ScheduleOutcome *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_outcome__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__schedule_outcome__pack
-                     (const Raftoral__Engine__ScheduleOutcome *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_outcome__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__schedule_outcome__pack_to_buffer
-                     (const Raftoral__Engine__ScheduleOutcome *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__schedule_outcome__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__ScheduleOutcome *
        raftoral__engine__schedule_outcome__unpack
@@ -942,15 +342,6 @@ Raftoral__Engine__ScheduleOutcome *
   return (Raftoral__Engine__ScheduleOutcome *)
      protobuf_c_message_unpack (&raftoral__engine__schedule_outcome__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__schedule_outcome__free_unpacked
-                     (Raftoral__Engine__ScheduleOutcome *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__schedule_outcome__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__engine__create_schedule__field_descriptors[6] =
 {

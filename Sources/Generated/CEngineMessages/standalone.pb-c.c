@@ -13,26 +13,6 @@ void   raftoral__engine__start_standalone_activity__init
   static const Raftoral__Engine__StartStandaloneActivity init_value = RAFTORAL__ENGINE__START_STANDALONE_ACTIVITY__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__start_standalone_activity__get_packed_size
-                     (const Raftoral__Engine__StartStandaloneActivity *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_standalone_activity__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__start_standalone_activity__pack
-                     (const Raftoral__Engine__StartStandaloneActivity *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_standalone_activity__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__start_standalone_activity__pack_to_buffer
-                     (const Raftoral__Engine__StartStandaloneActivity *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_standalone_activity__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__StartStandaloneActivity *
        raftoral__engine__start_standalone_activity__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__Engine__StartStandaloneActivity *
      protobuf_c_message_unpack (&raftoral__engine__start_standalone_activity__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__start_standalone_activity__free_unpacked
-                     (Raftoral__Engine__StartStandaloneActivity *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__start_standalone_activity__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__cancel_standalone_activity__init
                      (Raftoral__Engine__CancelStandaloneActivity         *message)
 {
   static const Raftoral__Engine__CancelStandaloneActivity init_value = RAFTORAL__ENGINE__CANCEL_STANDALONE_ACTIVITY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__cancel_standalone_activity__get_packed_size
-                     (const Raftoral__Engine__CancelStandaloneActivity *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__cancel_standalone_activity__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__cancel_standalone_activity__pack
-                     (const Raftoral__Engine__CancelStandaloneActivity *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__cancel_standalone_activity__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__cancel_standalone_activity__pack_to_buffer
-                     (const Raftoral__Engine__CancelStandaloneActivity *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__cancel_standalone_activity__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__CancelStandaloneActivity *
        raftoral__engine__cancel_standalone_activity__unpack
@@ -88,40 +39,11 @@ Raftoral__Engine__CancelStandaloneActivity *
      protobuf_c_message_unpack (&raftoral__engine__cancel_standalone_activity__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__cancel_standalone_activity__free_unpacked
-                     (Raftoral__Engine__CancelStandaloneActivity *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__cancel_standalone_activity__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__terminate_standalone_activity__init
                      (Raftoral__Engine__TerminateStandaloneActivity         *message)
 {
   static const Raftoral__Engine__TerminateStandaloneActivity init_value = RAFTORAL__ENGINE__TERMINATE_STANDALONE_ACTIVITY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__terminate_standalone_activity__get_packed_size
-                     (const Raftoral__Engine__TerminateStandaloneActivity *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__terminate_standalone_activity__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__terminate_standalone_activity__pack
-                     (const Raftoral__Engine__TerminateStandaloneActivity *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__terminate_standalone_activity__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__terminate_standalone_activity__pack_to_buffer
-                     (const Raftoral__Engine__TerminateStandaloneActivity *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__terminate_standalone_activity__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__TerminateStandaloneActivity *
        raftoral__engine__terminate_standalone_activity__unpack
@@ -133,40 +55,11 @@ Raftoral__Engine__TerminateStandaloneActivity *
      protobuf_c_message_unpack (&raftoral__engine__terminate_standalone_activity__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__terminate_standalone_activity__free_unpacked
-                     (Raftoral__Engine__TerminateStandaloneActivity *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__terminate_standalone_activity__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__delete_standalone_activity__init
                      (Raftoral__Engine__DeleteStandaloneActivity         *message)
 {
   static const Raftoral__Engine__DeleteStandaloneActivity init_value = RAFTORAL__ENGINE__DELETE_STANDALONE_ACTIVITY__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__delete_standalone_activity__get_packed_size
-                     (const Raftoral__Engine__DeleteStandaloneActivity *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_standalone_activity__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__delete_standalone_activity__pack
-                     (const Raftoral__Engine__DeleteStandaloneActivity *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_standalone_activity__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__delete_standalone_activity__pack_to_buffer
-                     (const Raftoral__Engine__DeleteStandaloneActivity *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_standalone_activity__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DeleteStandaloneActivity *
        raftoral__engine__delete_standalone_activity__unpack
@@ -177,15 +70,6 @@ Raftoral__Engine__DeleteStandaloneActivity *
   return (Raftoral__Engine__DeleteStandaloneActivity *)
      protobuf_c_message_unpack (&raftoral__engine__delete_standalone_activity__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__delete_standalone_activity__free_unpacked
-                     (Raftoral__Engine__DeleteStandaloneActivity *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__delete_standalone_activity__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__engine__standalone_activity__cancellation__init
                      (Raftoral__Engine__StandaloneActivity__Cancellation         *message)
@@ -199,26 +83,6 @@ void   raftoral__engine__standalone_activity__init
   static const Raftoral__Engine__StandaloneActivity init_value = RAFTORAL__ENGINE__STANDALONE_ACTIVITY__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__standalone_activity__get_packed_size
-                     (const Raftoral__Engine__StandaloneActivity *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__standalone_activity__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__standalone_activity__pack
-                     (const Raftoral__Engine__StandaloneActivity *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__standalone_activity__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__standalone_activity__pack_to_buffer
-                     (const Raftoral__Engine__StandaloneActivity *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__standalone_activity__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__StandaloneActivity *
        raftoral__engine__standalone_activity__unpack
                      (ProtobufCAllocator  *allocator,
@@ -229,40 +93,11 @@ Raftoral__Engine__StandaloneActivity *
      protobuf_c_message_unpack (&raftoral__engine__standalone_activity__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__standalone_activity__free_unpacked
-                     (Raftoral__Engine__StandaloneActivity *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__standalone_activity__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__start_standalone_operation__init
                      (Raftoral__Engine__StartStandaloneOperation         *message)
 {
   static const Raftoral__Engine__StartStandaloneOperation init_value = RAFTORAL__ENGINE__START_STANDALONE_OPERATION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__start_standalone_operation__get_packed_size
-                     (const Raftoral__Engine__StartStandaloneOperation *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_standalone_operation__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__start_standalone_operation__pack
-                     (const Raftoral__Engine__StartStandaloneOperation *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_standalone_operation__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__start_standalone_operation__pack_to_buffer
-                     (const Raftoral__Engine__StartStandaloneOperation *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__start_standalone_operation__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__StartStandaloneOperation *
        raftoral__engine__start_standalone_operation__unpack
@@ -274,40 +109,11 @@ Raftoral__Engine__StartStandaloneOperation *
      protobuf_c_message_unpack (&raftoral__engine__start_standalone_operation__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__start_standalone_operation__free_unpacked
-                     (Raftoral__Engine__StartStandaloneOperation *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__start_standalone_operation__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__cancel_standalone_operation__init
                      (Raftoral__Engine__CancelStandaloneOperation         *message)
 {
   static const Raftoral__Engine__CancelStandaloneOperation init_value = RAFTORAL__ENGINE__CANCEL_STANDALONE_OPERATION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__cancel_standalone_operation__get_packed_size
-                     (const Raftoral__Engine__CancelStandaloneOperation *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__cancel_standalone_operation__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__cancel_standalone_operation__pack
-                     (const Raftoral__Engine__CancelStandaloneOperation *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__cancel_standalone_operation__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__cancel_standalone_operation__pack_to_buffer
-                     (const Raftoral__Engine__CancelStandaloneOperation *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__cancel_standalone_operation__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__CancelStandaloneOperation *
        raftoral__engine__cancel_standalone_operation__unpack
@@ -319,40 +125,11 @@ Raftoral__Engine__CancelStandaloneOperation *
      protobuf_c_message_unpack (&raftoral__engine__cancel_standalone_operation__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__cancel_standalone_operation__free_unpacked
-                     (Raftoral__Engine__CancelStandaloneOperation *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__cancel_standalone_operation__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__terminate_standalone_operation__init
                      (Raftoral__Engine__TerminateStandaloneOperation         *message)
 {
   static const Raftoral__Engine__TerminateStandaloneOperation init_value = RAFTORAL__ENGINE__TERMINATE_STANDALONE_OPERATION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__terminate_standalone_operation__get_packed_size
-                     (const Raftoral__Engine__TerminateStandaloneOperation *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__terminate_standalone_operation__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__terminate_standalone_operation__pack
-                     (const Raftoral__Engine__TerminateStandaloneOperation *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__terminate_standalone_operation__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__terminate_standalone_operation__pack_to_buffer
-                     (const Raftoral__Engine__TerminateStandaloneOperation *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__terminate_standalone_operation__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__TerminateStandaloneOperation *
        raftoral__engine__terminate_standalone_operation__unpack
@@ -364,40 +141,11 @@ Raftoral__Engine__TerminateStandaloneOperation *
      protobuf_c_message_unpack (&raftoral__engine__terminate_standalone_operation__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__terminate_standalone_operation__free_unpacked
-                     (Raftoral__Engine__TerminateStandaloneOperation *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__terminate_standalone_operation__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__delete_standalone_operation__init
                      (Raftoral__Engine__DeleteStandaloneOperation         *message)
 {
   static const Raftoral__Engine__DeleteStandaloneOperation init_value = RAFTORAL__ENGINE__DELETE_STANDALONE_OPERATION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__delete_standalone_operation__get_packed_size
-                     (const Raftoral__Engine__DeleteStandaloneOperation *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_standalone_operation__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__delete_standalone_operation__pack
-                     (const Raftoral__Engine__DeleteStandaloneOperation *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_standalone_operation__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__delete_standalone_operation__pack_to_buffer
-                     (const Raftoral__Engine__DeleteStandaloneOperation *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__delete_standalone_operation__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DeleteStandaloneOperation *
        raftoral__engine__delete_standalone_operation__unpack
@@ -409,40 +157,11 @@ Raftoral__Engine__DeleteStandaloneOperation *
      protobuf_c_message_unpack (&raftoral__engine__delete_standalone_operation__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__delete_standalone_operation__free_unpacked
-                     (Raftoral__Engine__DeleteStandaloneOperation *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__delete_standalone_operation__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__standalone_operation__init
                      (Raftoral__Engine__StandaloneOperation         *message)
 {
   static const Raftoral__Engine__StandaloneOperation init_value = RAFTORAL__ENGINE__STANDALONE_OPERATION__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__standalone_operation__get_packed_size
-                     (const Raftoral__Engine__StandaloneOperation *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__standalone_operation__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__standalone_operation__pack
-                     (const Raftoral__Engine__StandaloneOperation *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__standalone_operation__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__standalone_operation__pack_to_buffer
-                     (const Raftoral__Engine__StandaloneOperation *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__standalone_operation__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__StandaloneOperation *
        raftoral__engine__standalone_operation__unpack
@@ -453,15 +172,6 @@ Raftoral__Engine__StandaloneOperation *
   return (Raftoral__Engine__StandaloneOperation *)
      protobuf_c_message_unpack (&raftoral__engine__standalone_operation__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__standalone_operation__free_unpacked
-                     (Raftoral__Engine__StandaloneOperation *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__standalone_operation__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__engine__start_standalone_activity__field_descriptors[2] =
 {

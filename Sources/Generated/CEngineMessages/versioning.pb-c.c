@@ -13,26 +13,6 @@ void   raftoral__engine__deployment_record__init
   static const Raftoral__Engine__DeploymentRecord init_value = RAFTORAL__ENGINE__DEPLOYMENT_RECORD__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__deployment_record__get_packed_size
-                     (const Raftoral__Engine__DeploymentRecord *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__deployment_record__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__deployment_record__pack
-                     (const Raftoral__Engine__DeploymentRecord *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__deployment_record__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__deployment_record__pack_to_buffer
-                     (const Raftoral__Engine__DeploymentRecord *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__deployment_record__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__DeploymentRecord *
        raftoral__engine__deployment_record__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__Engine__DeploymentRecord *
      protobuf_c_message_unpack (&raftoral__engine__deployment_record__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__deployment_record__free_unpacked
-                     (Raftoral__Engine__DeploymentRecord *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__deployment_record__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__deployment_routing__init
                      (Raftoral__Engine__DeploymentRouting         *message)
 {
   static const Raftoral__Engine__DeploymentRouting init_value = RAFTORAL__ENGINE__DEPLOYMENT_ROUTING__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__deployment_routing__get_packed_size
-                     (const Raftoral__Engine__DeploymentRouting *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__deployment_routing__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__deployment_routing__pack
-                     (const Raftoral__Engine__DeploymentRouting *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__deployment_routing__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__deployment_routing__pack_to_buffer
-                     (const Raftoral__Engine__DeploymentRouting *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__deployment_routing__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__DeploymentRouting *
        raftoral__engine__deployment_routing__unpack
@@ -87,15 +38,6 @@ Raftoral__Engine__DeploymentRouting *
   return (Raftoral__Engine__DeploymentRouting *)
      protobuf_c_message_unpack (&raftoral__engine__deployment_routing__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__deployment_routing__free_unpacked
-                     (Raftoral__Engine__DeploymentRouting *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__deployment_routing__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__engine__version_record__metadata_entry__init
                      (Raftoral__Engine__VersionRecord__MetadataEntry         *message)
@@ -109,26 +51,6 @@ void   raftoral__engine__version_record__init
   static const Raftoral__Engine__VersionRecord init_value = RAFTORAL__ENGINE__VERSION_RECORD__INIT;
   *message = init_value;
 }
-size_t raftoral__engine__version_record__get_packed_size
-                     (const Raftoral__Engine__VersionRecord *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__version_record__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__version_record__pack
-                     (const Raftoral__Engine__VersionRecord *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__version_record__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__version_record__pack_to_buffer
-                     (const Raftoral__Engine__VersionRecord *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__version_record__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Engine__VersionRecord *
        raftoral__engine__version_record__unpack
                      (ProtobufCAllocator  *allocator,
@@ -139,40 +61,11 @@ Raftoral__Engine__VersionRecord *
      protobuf_c_message_unpack (&raftoral__engine__version_record__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__version_record__free_unpacked
-                     (Raftoral__Engine__VersionRecord *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__version_record__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__version_queue__init
                      (Raftoral__Engine__VersionQueue         *message)
 {
   static const Raftoral__Engine__VersionQueue init_value = RAFTORAL__ENGINE__VERSION_QUEUE__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__version_queue__get_packed_size
-                     (const Raftoral__Engine__VersionQueue *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__version_queue__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__version_queue__pack
-                     (const Raftoral__Engine__VersionQueue *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__version_queue__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__version_queue__pack_to_buffer
-                     (const Raftoral__Engine__VersionQueue *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__version_queue__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__VersionQueue *
        raftoral__engine__version_queue__unpack
@@ -184,40 +77,11 @@ Raftoral__Engine__VersionQueue *
      protobuf_c_message_unpack (&raftoral__engine__version_queue__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__engine__version_queue__free_unpacked
-                     (Raftoral__Engine__VersionQueue *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__version_queue__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__engine__run_versioning__init
                      (Raftoral__Engine__RunVersioning         *message)
 {
   static const Raftoral__Engine__RunVersioning init_value = RAFTORAL__ENGINE__RUN_VERSIONING__INIT;
   *message = init_value;
-}
-size_t raftoral__engine__run_versioning__get_packed_size
-                     (const Raftoral__Engine__RunVersioning *message)
-{
-  assert(message->base.descriptor == &raftoral__engine__run_versioning__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__engine__run_versioning__pack
-                     (const Raftoral__Engine__RunVersioning *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__engine__run_versioning__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__engine__run_versioning__pack_to_buffer
-                     (const Raftoral__Engine__RunVersioning *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__engine__run_versioning__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Engine__RunVersioning *
        raftoral__engine__run_versioning__unpack
@@ -228,15 +92,6 @@ Raftoral__Engine__RunVersioning *
   return (Raftoral__Engine__RunVersioning *)
      protobuf_c_message_unpack (&raftoral__engine__run_versioning__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__engine__run_versioning__free_unpacked
-                     (Raftoral__Engine__RunVersioning *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__engine__run_versioning__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__engine__deployment_record__field_descriptors[7] =
 {

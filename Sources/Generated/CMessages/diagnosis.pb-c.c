@@ -13,26 +13,6 @@ void   raftoral__get_overview_request__init
   static const Raftoral__GetOverviewRequest init_value = RAFTORAL__GET_OVERVIEW_REQUEST__INIT;
   *message = init_value;
 }
-size_t raftoral__get_overview_request__get_packed_size
-                     (const Raftoral__GetOverviewRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_overview_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_overview_request__pack
-                     (const Raftoral__GetOverviewRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_overview_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_overview_request__pack_to_buffer
-                     (const Raftoral__GetOverviewRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_overview_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__GetOverviewRequest *
        raftoral__get_overview_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__GetOverviewRequest *
      protobuf_c_message_unpack (&raftoral__get_overview_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_overview_request__free_unpacked
-                     (Raftoral__GetOverviewRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_overview_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_group_overview_request__init
                      (Raftoral__GetGroupOverviewRequest         *message)
 {
   static const Raftoral__GetGroupOverviewRequest init_value = RAFTORAL__GET_GROUP_OVERVIEW_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_group_overview_request__get_packed_size
-                     (const Raftoral__GetGroupOverviewRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_group_overview_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_group_overview_request__pack
-                     (const Raftoral__GetGroupOverviewRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_group_overview_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_group_overview_request__pack_to_buffer
-                     (const Raftoral__GetGroupOverviewRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_group_overview_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetGroupOverviewRequest *
        raftoral__get_group_overview_request__unpack
@@ -88,40 +39,11 @@ Raftoral__GetGroupOverviewRequest *
      protobuf_c_message_unpack (&raftoral__get_group_overview_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_group_overview_request__free_unpacked
-                     (Raftoral__GetGroupOverviewRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_group_overview_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_overview_response__init
                      (Raftoral__GetOverviewResponse         *message)
 {
   static const Raftoral__GetOverviewResponse init_value = RAFTORAL__GET_OVERVIEW_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_overview_response__get_packed_size
-                     (const Raftoral__GetOverviewResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_overview_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_overview_response__pack
-                     (const Raftoral__GetOverviewResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_overview_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_overview_response__pack_to_buffer
-                     (const Raftoral__GetOverviewResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_overview_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetOverviewResponse *
        raftoral__get_overview_response__unpack
@@ -133,40 +55,11 @@ Raftoral__GetOverviewResponse *
      protobuf_c_message_unpack (&raftoral__get_overview_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_overview_response__free_unpacked
-                     (Raftoral__GetOverviewResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_overview_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__overall_summary__init
                      (Raftoral__OverallSummary         *message)
 {
   static const Raftoral__OverallSummary init_value = RAFTORAL__OVERALL_SUMMARY__INIT;
   *message = init_value;
-}
-size_t raftoral__overall_summary__get_packed_size
-                     (const Raftoral__OverallSummary *message)
-{
-  assert(message->base.descriptor == &raftoral__overall_summary__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__overall_summary__pack
-                     (const Raftoral__OverallSummary *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__overall_summary__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__overall_summary__pack_to_buffer
-                     (const Raftoral__OverallSummary *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__overall_summary__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__OverallSummary *
        raftoral__overall_summary__unpack
@@ -178,40 +71,11 @@ Raftoral__OverallSummary *
      protobuf_c_message_unpack (&raftoral__overall_summary__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__overall_summary__free_unpacked
-                     (Raftoral__OverallSummary *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__overall_summary__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__namespace_summary__init
                      (Raftoral__NamespaceSummary         *message)
 {
   static const Raftoral__NamespaceSummary init_value = RAFTORAL__NAMESPACE_SUMMARY__INIT;
   *message = init_value;
-}
-size_t raftoral__namespace_summary__get_packed_size
-                     (const Raftoral__NamespaceSummary *message)
-{
-  assert(message->base.descriptor == &raftoral__namespace_summary__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__namespace_summary__pack
-                     (const Raftoral__NamespaceSummary *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__namespace_summary__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__namespace_summary__pack_to_buffer
-                     (const Raftoral__NamespaceSummary *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__namespace_summary__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__NamespaceSummary *
        raftoral__namespace_summary__unpack
@@ -223,40 +87,11 @@ Raftoral__NamespaceSummary *
      protobuf_c_message_unpack (&raftoral__namespace_summary__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__namespace_summary__free_unpacked
-                     (Raftoral__NamespaceSummary *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__namespace_summary__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__failure_group__init
                      (Raftoral__FailureGroup         *message)
 {
   static const Raftoral__FailureGroup init_value = RAFTORAL__FAILURE_GROUP__INIT;
   *message = init_value;
-}
-size_t raftoral__failure_group__get_packed_size
-                     (const Raftoral__FailureGroup *message)
-{
-  assert(message->base.descriptor == &raftoral__failure_group__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__failure_group__pack
-                     (const Raftoral__FailureGroup *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__failure_group__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__failure_group__pack_to_buffer
-                     (const Raftoral__FailureGroup *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__failure_group__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FailureGroup *
        raftoral__failure_group__unpack
@@ -268,40 +103,11 @@ Raftoral__FailureGroup *
      protobuf_c_message_unpack (&raftoral__failure_group__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__failure_group__free_unpacked
-                     (Raftoral__FailureGroup *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__failure_group__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__failure_message__init
                      (Raftoral__FailureMessage         *message)
 {
   static const Raftoral__FailureMessage init_value = RAFTORAL__FAILURE_MESSAGE__INIT;
   *message = init_value;
-}
-size_t raftoral__failure_message__get_packed_size
-                     (const Raftoral__FailureMessage *message)
-{
-  assert(message->base.descriptor == &raftoral__failure_message__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__failure_message__pack
-                     (const Raftoral__FailureMessage *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__failure_message__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__failure_message__pack_to_buffer
-                     (const Raftoral__FailureMessage *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__failure_message__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FailureMessage *
        raftoral__failure_message__unpack
@@ -313,40 +119,11 @@ Raftoral__FailureMessage *
      protobuf_c_message_unpack (&raftoral__failure_message__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__failure_message__free_unpacked
-                     (Raftoral__FailureMessage *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__failure_message__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__run_failure__init
                      (Raftoral__RunFailure         *message)
 {
   static const Raftoral__RunFailure init_value = RAFTORAL__RUN_FAILURE__INIT;
   *message = init_value;
-}
-size_t raftoral__run_failure__get_packed_size
-                     (const Raftoral__RunFailure *message)
-{
-  assert(message->base.descriptor == &raftoral__run_failure__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__run_failure__pack
-                     (const Raftoral__RunFailure *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__run_failure__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__run_failure__pack_to_buffer
-                     (const Raftoral__RunFailure *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__run_failure__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RunFailure *
        raftoral__run_failure__unpack
@@ -358,40 +135,11 @@ Raftoral__RunFailure *
      protobuf_c_message_unpack (&raftoral__run_failure__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__run_failure__free_unpacked
-                     (Raftoral__RunFailure *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__run_failure__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_failures_request__init
                      (Raftoral__GetFailuresRequest         *message)
 {
   static const Raftoral__GetFailuresRequest init_value = RAFTORAL__GET_FAILURES_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_failures_request__get_packed_size
-                     (const Raftoral__GetFailuresRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_failures_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_failures_request__pack
-                     (const Raftoral__GetFailuresRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_failures_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_failures_request__pack_to_buffer
-                     (const Raftoral__GetFailuresRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_failures_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetFailuresRequest *
        raftoral__get_failures_request__unpack
@@ -403,40 +151,11 @@ Raftoral__GetFailuresRequest *
      protobuf_c_message_unpack (&raftoral__get_failures_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_failures_request__free_unpacked
-                     (Raftoral__GetFailuresRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_failures_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_failures_response__init
                      (Raftoral__GetFailuresResponse         *message)
 {
   static const Raftoral__GetFailuresResponse init_value = RAFTORAL__GET_FAILURES_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_failures_response__get_packed_size
-                     (const Raftoral__GetFailuresResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_failures_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_failures_response__pack
-                     (const Raftoral__GetFailuresResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_failures_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_failures_response__pack_to_buffer
-                     (const Raftoral__GetFailuresResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_failures_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetFailuresResponse *
        raftoral__get_failures_response__unpack
@@ -448,40 +167,11 @@ Raftoral__GetFailuresResponse *
      protobuf_c_message_unpack (&raftoral__get_failures_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_failures_response__free_unpacked
-                     (Raftoral__GetFailuresResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_failures_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__search_workflows_request__init
                      (Raftoral__SearchWorkflowsRequest         *message)
 {
   static const Raftoral__SearchWorkflowsRequest init_value = RAFTORAL__SEARCH_WORKFLOWS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__search_workflows_request__get_packed_size
-                     (const Raftoral__SearchWorkflowsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__search_workflows_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__search_workflows_request__pack
-                     (const Raftoral__SearchWorkflowsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__search_workflows_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__search_workflows_request__pack_to_buffer
-                     (const Raftoral__SearchWorkflowsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__search_workflows_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SearchWorkflowsRequest *
        raftoral__search_workflows_request__unpack
@@ -493,40 +183,11 @@ Raftoral__SearchWorkflowsRequest *
      protobuf_c_message_unpack (&raftoral__search_workflows_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__search_workflows_request__free_unpacked
-                     (Raftoral__SearchWorkflowsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__search_workflows_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__search_workflows_response__init
                      (Raftoral__SearchWorkflowsResponse         *message)
 {
   static const Raftoral__SearchWorkflowsResponse init_value = RAFTORAL__SEARCH_WORKFLOWS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__search_workflows_response__get_packed_size
-                     (const Raftoral__SearchWorkflowsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__search_workflows_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__search_workflows_response__pack
-                     (const Raftoral__SearchWorkflowsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__search_workflows_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__search_workflows_response__pack_to_buffer
-                     (const Raftoral__SearchWorkflowsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__search_workflows_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SearchWorkflowsResponse *
        raftoral__search_workflows_response__unpack
@@ -538,40 +199,11 @@ Raftoral__SearchWorkflowsResponse *
      protobuf_c_message_unpack (&raftoral__search_workflows_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__search_workflows_response__free_unpacked
-                     (Raftoral__SearchWorkflowsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__search_workflows_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__check_filter_request__init
                      (Raftoral__CheckFilterRequest         *message)
 {
   static const Raftoral__CheckFilterRequest init_value = RAFTORAL__CHECK_FILTER_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__check_filter_request__get_packed_size
-                     (const Raftoral__CheckFilterRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__check_filter_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__check_filter_request__pack
-                     (const Raftoral__CheckFilterRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__check_filter_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__check_filter_request__pack_to_buffer
-                     (const Raftoral__CheckFilterRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__check_filter_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CheckFilterRequest *
        raftoral__check_filter_request__unpack
@@ -583,40 +215,11 @@ Raftoral__CheckFilterRequest *
      protobuf_c_message_unpack (&raftoral__check_filter_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__check_filter_request__free_unpacked
-                     (Raftoral__CheckFilterRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__check_filter_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__check_filter_response__init
                      (Raftoral__CheckFilterResponse         *message)
 {
   static const Raftoral__CheckFilterResponse init_value = RAFTORAL__CHECK_FILTER_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__check_filter_response__get_packed_size
-                     (const Raftoral__CheckFilterResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__check_filter_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__check_filter_response__pack
-                     (const Raftoral__CheckFilterResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__check_filter_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__check_filter_response__pack_to_buffer
-                     (const Raftoral__CheckFilterResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__check_filter_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CheckFilterResponse *
        raftoral__check_filter_response__unpack
@@ -628,40 +231,11 @@ Raftoral__CheckFilterResponse *
      protobuf_c_message_unpack (&raftoral__check_filter_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__check_filter_response__free_unpacked
-                     (Raftoral__CheckFilterResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__check_filter_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__plan_repair_request__init
                      (Raftoral__PlanRepairRequest         *message)
 {
   static const Raftoral__PlanRepairRequest init_value = RAFTORAL__PLAN_REPAIR_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__plan_repair_request__get_packed_size
-                     (const Raftoral__PlanRepairRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__plan_repair_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__plan_repair_request__pack
-                     (const Raftoral__PlanRepairRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__plan_repair_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__plan_repair_request__pack_to_buffer
-                     (const Raftoral__PlanRepairRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__plan_repair_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PlanRepairRequest *
        raftoral__plan_repair_request__unpack
@@ -673,40 +247,11 @@ Raftoral__PlanRepairRequest *
      protobuf_c_message_unpack (&raftoral__plan_repair_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__plan_repair_request__free_unpacked
-                     (Raftoral__PlanRepairRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__plan_repair_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__repair_plan__init
                      (Raftoral__RepairPlan         *message)
 {
   static const Raftoral__RepairPlan init_value = RAFTORAL__REPAIR_PLAN__INIT;
   *message = init_value;
-}
-size_t raftoral__repair_plan__get_packed_size
-                     (const Raftoral__RepairPlan *message)
-{
-  assert(message->base.descriptor == &raftoral__repair_plan__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__repair_plan__pack
-                     (const Raftoral__RepairPlan *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__repair_plan__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__repair_plan__pack_to_buffer
-                     (const Raftoral__RepairPlan *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__repair_plan__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RepairPlan *
        raftoral__repair_plan__unpack
@@ -718,40 +263,11 @@ Raftoral__RepairPlan *
      protobuf_c_message_unpack (&raftoral__repair_plan__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__repair_plan__free_unpacked
-                     (Raftoral__RepairPlan *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__repair_plan__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__advice__init
                      (Raftoral__Advice         *message)
 {
   static const Raftoral__Advice init_value = RAFTORAL__ADVICE__INIT;
   *message = init_value;
-}
-size_t raftoral__advice__get_packed_size
-                     (const Raftoral__Advice *message)
-{
-  assert(message->base.descriptor == &raftoral__advice__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__advice__pack
-                     (const Raftoral__Advice *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__advice__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__advice__pack_to_buffer
-                     (const Raftoral__Advice *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__advice__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Advice *
        raftoral__advice__unpack
@@ -763,40 +279,11 @@ Raftoral__Advice *
      protobuf_c_message_unpack (&raftoral__advice__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__advice__free_unpacked
-                     (Raftoral__Advice *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__advice__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__plan_copy_request__init
                      (Raftoral__PlanCopyRequest         *message)
 {
   static const Raftoral__PlanCopyRequest init_value = RAFTORAL__PLAN_COPY_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__plan_copy_request__get_packed_size
-                     (const Raftoral__PlanCopyRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__plan_copy_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__plan_copy_request__pack
-                     (const Raftoral__PlanCopyRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__plan_copy_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__plan_copy_request__pack_to_buffer
-                     (const Raftoral__PlanCopyRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__plan_copy_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PlanCopyRequest *
        raftoral__plan_copy_request__unpack
@@ -808,40 +295,11 @@ Raftoral__PlanCopyRequest *
      protobuf_c_message_unpack (&raftoral__plan_copy_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__plan_copy_request__free_unpacked
-                     (Raftoral__PlanCopyRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__plan_copy_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__plan_copy_response__init
                      (Raftoral__PlanCopyResponse         *message)
 {
   static const Raftoral__PlanCopyResponse init_value = RAFTORAL__PLAN_COPY_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__plan_copy_response__get_packed_size
-                     (const Raftoral__PlanCopyResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__plan_copy_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__plan_copy_response__pack
-                     (const Raftoral__PlanCopyResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__plan_copy_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__plan_copy_response__pack_to_buffer
-                     (const Raftoral__PlanCopyResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__plan_copy_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PlanCopyResponse *
        raftoral__plan_copy_response__unpack
@@ -853,40 +311,11 @@ Raftoral__PlanCopyResponse *
      protobuf_c_message_unpack (&raftoral__plan_copy_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__plan_copy_response__free_unpacked
-                     (Raftoral__PlanCopyResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__plan_copy_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__dismiss_failure_request__init
                      (Raftoral__DismissFailureRequest         *message)
 {
   static const Raftoral__DismissFailureRequest init_value = RAFTORAL__DISMISS_FAILURE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__dismiss_failure_request__get_packed_size
-                     (const Raftoral__DismissFailureRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__dismiss_failure_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__dismiss_failure_request__pack
-                     (const Raftoral__DismissFailureRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__dismiss_failure_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__dismiss_failure_request__pack_to_buffer
-                     (const Raftoral__DismissFailureRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__dismiss_failure_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DismissFailureRequest *
        raftoral__dismiss_failure_request__unpack
@@ -898,40 +327,11 @@ Raftoral__DismissFailureRequest *
      protobuf_c_message_unpack (&raftoral__dismiss_failure_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__dismiss_failure_request__free_unpacked
-                     (Raftoral__DismissFailureRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__dismiss_failure_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__dismiss_failure_response__init
                      (Raftoral__DismissFailureResponse         *message)
 {
   static const Raftoral__DismissFailureResponse init_value = RAFTORAL__DISMISS_FAILURE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__dismiss_failure_response__get_packed_size
-                     (const Raftoral__DismissFailureResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__dismiss_failure_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__dismiss_failure_response__pack
-                     (const Raftoral__DismissFailureResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__dismiss_failure_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__dismiss_failure_response__pack_to_buffer
-                     (const Raftoral__DismissFailureResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__dismiss_failure_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DismissFailureResponse *
        raftoral__dismiss_failure_response__unpack
@@ -943,40 +343,11 @@ Raftoral__DismissFailureResponse *
      protobuf_c_message_unpack (&raftoral__dismiss_failure_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__dismiss_failure_response__free_unpacked
-                     (Raftoral__DismissFailureResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__dismiss_failure_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__start_batch_dismissal_request__init
                      (Raftoral__StartBatchDismissalRequest         *message)
 {
   static const Raftoral__StartBatchDismissalRequest init_value = RAFTORAL__START_BATCH_DISMISSAL_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__start_batch_dismissal_request__get_packed_size
-                     (const Raftoral__StartBatchDismissalRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_dismissal_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__start_batch_dismissal_request__pack
-                     (const Raftoral__StartBatchDismissalRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_dismissal_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__start_batch_dismissal_request__pack_to_buffer
-                     (const Raftoral__StartBatchDismissalRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_dismissal_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StartBatchDismissalRequest *
        raftoral__start_batch_dismissal_request__unpack
@@ -988,40 +359,11 @@ Raftoral__StartBatchDismissalRequest *
      protobuf_c_message_unpack (&raftoral__start_batch_dismissal_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__start_batch_dismissal_request__free_unpacked
-                     (Raftoral__StartBatchDismissalRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__start_batch_dismissal_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__start_batch_dismissal_response__init
                      (Raftoral__StartBatchDismissalResponse         *message)
 {
   static const Raftoral__StartBatchDismissalResponse init_value = RAFTORAL__START_BATCH_DISMISSAL_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__start_batch_dismissal_response__get_packed_size
-                     (const Raftoral__StartBatchDismissalResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_dismissal_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__start_batch_dismissal_response__pack
-                     (const Raftoral__StartBatchDismissalResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_dismissal_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__start_batch_dismissal_response__pack_to_buffer
-                     (const Raftoral__StartBatchDismissalResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_dismissal_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StartBatchDismissalResponse *
        raftoral__start_batch_dismissal_response__unpack
@@ -1033,40 +375,11 @@ Raftoral__StartBatchDismissalResponse *
      protobuf_c_message_unpack (&raftoral__start_batch_dismissal_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__start_batch_dismissal_response__free_unpacked
-                     (Raftoral__StartBatchDismissalResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__start_batch_dismissal_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__start_batch_reset_request__init
                      (Raftoral__StartBatchResetRequest         *message)
 {
   static const Raftoral__StartBatchResetRequest init_value = RAFTORAL__START_BATCH_RESET_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__start_batch_reset_request__get_packed_size
-                     (const Raftoral__StartBatchResetRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_reset_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__start_batch_reset_request__pack
-                     (const Raftoral__StartBatchResetRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_reset_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__start_batch_reset_request__pack_to_buffer
-                     (const Raftoral__StartBatchResetRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_reset_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StartBatchResetRequest *
        raftoral__start_batch_reset_request__unpack
@@ -1078,40 +391,11 @@ Raftoral__StartBatchResetRequest *
      protobuf_c_message_unpack (&raftoral__start_batch_reset_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__start_batch_reset_request__free_unpacked
-                     (Raftoral__StartBatchResetRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__start_batch_reset_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__start_batch_reset_response__init
                      (Raftoral__StartBatchResetResponse         *message)
 {
   static const Raftoral__StartBatchResetResponse init_value = RAFTORAL__START_BATCH_RESET_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__start_batch_reset_response__get_packed_size
-                     (const Raftoral__StartBatchResetResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_reset_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__start_batch_reset_response__pack
-                     (const Raftoral__StartBatchResetResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_reset_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__start_batch_reset_response__pack_to_buffer
-                     (const Raftoral__StartBatchResetResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_reset_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StartBatchResetResponse *
        raftoral__start_batch_reset_response__unpack
@@ -1123,40 +407,11 @@ Raftoral__StartBatchResetResponse *
      protobuf_c_message_unpack (&raftoral__start_batch_reset_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__start_batch_reset_response__free_unpacked
-                     (Raftoral__StartBatchResetResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__start_batch_reset_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__repair_change__init
                      (Raftoral__RepairChange         *message)
 {
   static const Raftoral__RepairChange init_value = RAFTORAL__REPAIR_CHANGE__INIT;
   *message = init_value;
-}
-size_t raftoral__repair_change__get_packed_size
-                     (const Raftoral__RepairChange *message)
-{
-  assert(message->base.descriptor == &raftoral__repair_change__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__repair_change__pack
-                     (const Raftoral__RepairChange *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__repair_change__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__repair_change__pack_to_buffer
-                     (const Raftoral__RepairChange *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__repair_change__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RepairChange *
        raftoral__repair_change__unpack
@@ -1168,40 +423,11 @@ Raftoral__RepairChange *
      protobuf_c_message_unpack (&raftoral__repair_change__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__repair_change__free_unpacked
-                     (Raftoral__RepairChange *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__repair_change__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__repeated_step__init
                      (Raftoral__RepeatedStep         *message)
 {
   static const Raftoral__RepeatedStep init_value = RAFTORAL__REPEATED_STEP__INIT;
   *message = init_value;
-}
-size_t raftoral__repeated_step__get_packed_size
-                     (const Raftoral__RepeatedStep *message)
-{
-  assert(message->base.descriptor == &raftoral__repeated_step__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__repeated_step__pack
-                     (const Raftoral__RepeatedStep *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__repeated_step__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__repeated_step__pack_to_buffer
-                     (const Raftoral__RepeatedStep *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__repeated_step__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RepeatedStep *
        raftoral__repeated_step__unpack
@@ -1213,40 +439,11 @@ Raftoral__RepeatedStep *
      protobuf_c_message_unpack (&raftoral__repeated_step__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__repeated_step__free_unpacked
-                     (Raftoral__RepeatedStep *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__repeated_step__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__repair_run_request__init
                      (Raftoral__RepairRunRequest         *message)
 {
   static const Raftoral__RepairRunRequest init_value = RAFTORAL__REPAIR_RUN_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__repair_run_request__get_packed_size
-                     (const Raftoral__RepairRunRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__repair_run_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__repair_run_request__pack
-                     (const Raftoral__RepairRunRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__repair_run_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__repair_run_request__pack_to_buffer
-                     (const Raftoral__RepairRunRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__repair_run_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RepairRunRequest *
        raftoral__repair_run_request__unpack
@@ -1258,40 +455,11 @@ Raftoral__RepairRunRequest *
      protobuf_c_message_unpack (&raftoral__repair_run_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__repair_run_request__free_unpacked
-                     (Raftoral__RepairRunRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__repair_run_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__repair_run_response__init
                      (Raftoral__RepairRunResponse         *message)
 {
   static const Raftoral__RepairRunResponse init_value = RAFTORAL__REPAIR_RUN_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__repair_run_response__get_packed_size
-                     (const Raftoral__RepairRunResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__repair_run_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__repair_run_response__pack
-                     (const Raftoral__RepairRunResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__repair_run_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__repair_run_response__pack_to_buffer
-                     (const Raftoral__RepairRunResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__repair_run_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RepairRunResponse *
        raftoral__repair_run_response__unpack
@@ -1303,40 +471,11 @@ Raftoral__RepairRunResponse *
      protobuf_c_message_unpack (&raftoral__repair_run_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__repair_run_response__free_unpacked
-                     (Raftoral__RepairRunResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__repair_run_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__plan_batch_repair_request__init
                      (Raftoral__PlanBatchRepairRequest         *message)
 {
   static const Raftoral__PlanBatchRepairRequest init_value = RAFTORAL__PLAN_BATCH_REPAIR_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__plan_batch_repair_request__get_packed_size
-                     (const Raftoral__PlanBatchRepairRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__plan_batch_repair_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__plan_batch_repair_request__pack
-                     (const Raftoral__PlanBatchRepairRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__plan_batch_repair_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__plan_batch_repair_request__pack_to_buffer
-                     (const Raftoral__PlanBatchRepairRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__plan_batch_repair_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PlanBatchRepairRequest *
        raftoral__plan_batch_repair_request__unpack
@@ -1348,40 +487,11 @@ Raftoral__PlanBatchRepairRequest *
      protobuf_c_message_unpack (&raftoral__plan_batch_repair_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__plan_batch_repair_request__free_unpacked
-                     (Raftoral__PlanBatchRepairRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__plan_batch_repair_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__plan_batch_repair_response__init
                      (Raftoral__PlanBatchRepairResponse         *message)
 {
   static const Raftoral__PlanBatchRepairResponse init_value = RAFTORAL__PLAN_BATCH_REPAIR_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__plan_batch_repair_response__get_packed_size
-                     (const Raftoral__PlanBatchRepairResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__plan_batch_repair_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__plan_batch_repair_response__pack
-                     (const Raftoral__PlanBatchRepairResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__plan_batch_repair_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__plan_batch_repair_response__pack_to_buffer
-                     (const Raftoral__PlanBatchRepairResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__plan_batch_repair_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PlanBatchRepairResponse *
        raftoral__plan_batch_repair_response__unpack
@@ -1393,40 +503,11 @@ Raftoral__PlanBatchRepairResponse *
      protobuf_c_message_unpack (&raftoral__plan_batch_repair_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__plan_batch_repair_response__free_unpacked
-                     (Raftoral__PlanBatchRepairResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__plan_batch_repair_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__start_batch_repair_request__init
                      (Raftoral__StartBatchRepairRequest         *message)
 {
   static const Raftoral__StartBatchRepairRequest init_value = RAFTORAL__START_BATCH_REPAIR_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__start_batch_repair_request__get_packed_size
-                     (const Raftoral__StartBatchRepairRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_repair_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__start_batch_repair_request__pack
-                     (const Raftoral__StartBatchRepairRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_repair_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__start_batch_repair_request__pack_to_buffer
-                     (const Raftoral__StartBatchRepairRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_repair_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StartBatchRepairRequest *
        raftoral__start_batch_repair_request__unpack
@@ -1438,40 +519,11 @@ Raftoral__StartBatchRepairRequest *
      protobuf_c_message_unpack (&raftoral__start_batch_repair_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__start_batch_repair_request__free_unpacked
-                     (Raftoral__StartBatchRepairRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__start_batch_repair_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__start_batch_repair_response__init
                      (Raftoral__StartBatchRepairResponse         *message)
 {
   static const Raftoral__StartBatchRepairResponse init_value = RAFTORAL__START_BATCH_REPAIR_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__start_batch_repair_response__get_packed_size
-                     (const Raftoral__StartBatchRepairResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_repair_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__start_batch_repair_response__pack
-                     (const Raftoral__StartBatchRepairResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_repair_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__start_batch_repair_response__pack_to_buffer
-                     (const Raftoral__StartBatchRepairResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_repair_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StartBatchRepairResponse *
        raftoral__start_batch_repair_response__unpack
@@ -1483,40 +535,11 @@ Raftoral__StartBatchRepairResponse *
      protobuf_c_message_unpack (&raftoral__start_batch_repair_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__start_batch_repair_response__free_unpacked
-                     (Raftoral__StartBatchRepairResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__start_batch_repair_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__start_batch_pause_request__init
                      (Raftoral__StartBatchPauseRequest         *message)
 {
   static const Raftoral__StartBatchPauseRequest init_value = RAFTORAL__START_BATCH_PAUSE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__start_batch_pause_request__get_packed_size
-                     (const Raftoral__StartBatchPauseRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_pause_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__start_batch_pause_request__pack
-                     (const Raftoral__StartBatchPauseRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_pause_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__start_batch_pause_request__pack_to_buffer
-                     (const Raftoral__StartBatchPauseRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_pause_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StartBatchPauseRequest *
        raftoral__start_batch_pause_request__unpack
@@ -1528,40 +551,11 @@ Raftoral__StartBatchPauseRequest *
      protobuf_c_message_unpack (&raftoral__start_batch_pause_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__start_batch_pause_request__free_unpacked
-                     (Raftoral__StartBatchPauseRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__start_batch_pause_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__start_batch_pause_response__init
                      (Raftoral__StartBatchPauseResponse         *message)
 {
   static const Raftoral__StartBatchPauseResponse init_value = RAFTORAL__START_BATCH_PAUSE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__start_batch_pause_response__get_packed_size
-                     (const Raftoral__StartBatchPauseResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_pause_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__start_batch_pause_response__pack
-                     (const Raftoral__StartBatchPauseResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_pause_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__start_batch_pause_response__pack_to_buffer
-                     (const Raftoral__StartBatchPauseResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_pause_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StartBatchPauseResponse *
        raftoral__start_batch_pause_response__unpack
@@ -1573,40 +567,11 @@ Raftoral__StartBatchPauseResponse *
      protobuf_c_message_unpack (&raftoral__start_batch_pause_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__start_batch_pause_response__free_unpacked
-                     (Raftoral__StartBatchPauseResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__start_batch_pause_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__select_batch_runs_request__init
                      (Raftoral__SelectBatchRunsRequest         *message)
 {
   static const Raftoral__SelectBatchRunsRequest init_value = RAFTORAL__SELECT_BATCH_RUNS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__select_batch_runs_request__get_packed_size
-                     (const Raftoral__SelectBatchRunsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__select_batch_runs_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__select_batch_runs_request__pack
-                     (const Raftoral__SelectBatchRunsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__select_batch_runs_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__select_batch_runs_request__pack_to_buffer
-                     (const Raftoral__SelectBatchRunsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__select_batch_runs_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SelectBatchRunsRequest *
        raftoral__select_batch_runs_request__unpack
@@ -1618,40 +583,11 @@ Raftoral__SelectBatchRunsRequest *
      protobuf_c_message_unpack (&raftoral__select_batch_runs_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__select_batch_runs_request__free_unpacked
-                     (Raftoral__SelectBatchRunsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__select_batch_runs_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__select_batch_runs_response__init
                      (Raftoral__SelectBatchRunsResponse         *message)
 {
   static const Raftoral__SelectBatchRunsResponse init_value = RAFTORAL__SELECT_BATCH_RUNS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__select_batch_runs_response__get_packed_size
-                     (const Raftoral__SelectBatchRunsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__select_batch_runs_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__select_batch_runs_response__pack
-                     (const Raftoral__SelectBatchRunsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__select_batch_runs_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__select_batch_runs_response__pack_to_buffer
-                     (const Raftoral__SelectBatchRunsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__select_batch_runs_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SelectBatchRunsResponse *
        raftoral__select_batch_runs_response__unpack
@@ -1663,40 +599,11 @@ Raftoral__SelectBatchRunsResponse *
      protobuf_c_message_unpack (&raftoral__select_batch_runs_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__select_batch_runs_response__free_unpacked
-                     (Raftoral__SelectBatchRunsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__select_batch_runs_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__namespace_usage__init
                      (Raftoral__NamespaceUsage         *message)
 {
   static const Raftoral__NamespaceUsage init_value = RAFTORAL__NAMESPACE_USAGE__INIT;
   *message = init_value;
-}
-size_t raftoral__namespace_usage__get_packed_size
-                     (const Raftoral__NamespaceUsage *message)
-{
-  assert(message->base.descriptor == &raftoral__namespace_usage__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__namespace_usage__pack
-                     (const Raftoral__NamespaceUsage *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__namespace_usage__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__namespace_usage__pack_to_buffer
-                     (const Raftoral__NamespaceUsage *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__namespace_usage__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__NamespaceUsage *
        raftoral__namespace_usage__unpack
@@ -1708,40 +615,11 @@ Raftoral__NamespaceUsage *
      protobuf_c_message_unpack (&raftoral__namespace_usage__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__namespace_usage__free_unpacked
-                     (Raftoral__NamespaceUsage *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__namespace_usage__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__problem__init
                      (Raftoral__Problem         *message)
 {
   static const Raftoral__Problem init_value = RAFTORAL__PROBLEM__INIT;
   *message = init_value;
-}
-size_t raftoral__problem__get_packed_size
-                     (const Raftoral__Problem *message)
-{
-  assert(message->base.descriptor == &raftoral__problem__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__problem__pack
-                     (const Raftoral__Problem *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__problem__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__problem__pack_to_buffer
-                     (const Raftoral__Problem *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__problem__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Problem *
        raftoral__problem__unpack
@@ -1753,40 +631,11 @@ Raftoral__Problem *
      protobuf_c_message_unpack (&raftoral__problem__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__problem__free_unpacked
-                     (Raftoral__Problem *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__problem__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__wait_count__init
                      (Raftoral__WaitCount         *message)
 {
   static const Raftoral__WaitCount init_value = RAFTORAL__WAIT_COUNT__INIT;
   *message = init_value;
-}
-size_t raftoral__wait_count__get_packed_size
-                     (const Raftoral__WaitCount *message)
-{
-  assert(message->base.descriptor == &raftoral__wait_count__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__wait_count__pack
-                     (const Raftoral__WaitCount *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__wait_count__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__wait_count__pack_to_buffer
-                     (const Raftoral__WaitCount *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__wait_count__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__WaitCount *
        raftoral__wait_count__unpack
@@ -1798,40 +647,11 @@ Raftoral__WaitCount *
      protobuf_c_message_unpack (&raftoral__wait_count__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__wait_count__free_unpacked
-                     (Raftoral__WaitCount *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__wait_count__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__type_report__init
                      (Raftoral__TypeReport         *message)
 {
   static const Raftoral__TypeReport init_value = RAFTORAL__TYPE_REPORT__INIT;
   *message = init_value;
-}
-size_t raftoral__type_report__get_packed_size
-                     (const Raftoral__TypeReport *message)
-{
-  assert(message->base.descriptor == &raftoral__type_report__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__type_report__pack
-                     (const Raftoral__TypeReport *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__type_report__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__type_report__pack_to_buffer
-                     (const Raftoral__TypeReport *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__type_report__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__TypeReport *
        raftoral__type_report__unpack
@@ -1843,40 +663,11 @@ Raftoral__TypeReport *
      protobuf_c_message_unpack (&raftoral__type_report__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__type_report__free_unpacked
-                     (Raftoral__TypeReport *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__type_report__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__cluster_report__init
                      (Raftoral__ClusterReport         *message)
 {
   static const Raftoral__ClusterReport init_value = RAFTORAL__CLUSTER_REPORT__INIT;
   *message = init_value;
-}
-size_t raftoral__cluster_report__get_packed_size
-                     (const Raftoral__ClusterReport *message)
-{
-  assert(message->base.descriptor == &raftoral__cluster_report__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__cluster_report__pack
-                     (const Raftoral__ClusterReport *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__cluster_report__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__cluster_report__pack_to_buffer
-                     (const Raftoral__ClusterReport *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__cluster_report__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ClusterReport *
        raftoral__cluster_report__unpack
@@ -1888,40 +679,11 @@ Raftoral__ClusterReport *
      protobuf_c_message_unpack (&raftoral__cluster_report__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__cluster_report__free_unpacked
-                     (Raftoral__ClusterReport *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__cluster_report__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__group_report__init
                      (Raftoral__GroupReport         *message)
 {
   static const Raftoral__GroupReport init_value = RAFTORAL__GROUP_REPORT__INIT;
   *message = init_value;
-}
-size_t raftoral__group_report__get_packed_size
-                     (const Raftoral__GroupReport *message)
-{
-  assert(message->base.descriptor == &raftoral__group_report__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__group_report__pack
-                     (const Raftoral__GroupReport *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__group_report__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__group_report__pack_to_buffer
-                     (const Raftoral__GroupReport *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__group_report__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GroupReport *
        raftoral__group_report__unpack
@@ -1933,40 +695,11 @@ Raftoral__GroupReport *
      protobuf_c_message_unpack (&raftoral__group_report__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__group_report__free_unpacked
-                     (Raftoral__GroupReport *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__group_report__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__node_report__init
                      (Raftoral__NodeReport         *message)
 {
   static const Raftoral__NodeReport init_value = RAFTORAL__NODE_REPORT__INIT;
   *message = init_value;
-}
-size_t raftoral__node_report__get_packed_size
-                     (const Raftoral__NodeReport *message)
-{
-  assert(message->base.descriptor == &raftoral__node_report__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__node_report__pack
-                     (const Raftoral__NodeReport *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__node_report__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__node_report__pack_to_buffer
-                     (const Raftoral__NodeReport *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__node_report__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__NodeReport *
        raftoral__node_report__unpack
@@ -1978,40 +711,11 @@ Raftoral__NodeReport *
      protobuf_c_message_unpack (&raftoral__node_report__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__node_report__free_unpacked
-                     (Raftoral__NodeReport *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__node_report__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__node_facts__init
                      (Raftoral__NodeFacts         *message)
 {
   static const Raftoral__NodeFacts init_value = RAFTORAL__NODE_FACTS__INIT;
   *message = init_value;
-}
-size_t raftoral__node_facts__get_packed_size
-                     (const Raftoral__NodeFacts *message)
-{
-  assert(message->base.descriptor == &raftoral__node_facts__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__node_facts__pack
-                     (const Raftoral__NodeFacts *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__node_facts__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__node_facts__pack_to_buffer
-                     (const Raftoral__NodeFacts *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__node_facts__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__NodeFacts *
        raftoral__node_facts__unpack
@@ -2023,40 +727,11 @@ Raftoral__NodeFacts *
      protobuf_c_message_unpack (&raftoral__node_facts__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__node_facts__free_unpacked
-                     (Raftoral__NodeFacts *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__node_facts__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__cluster_event__init
                      (Raftoral__ClusterEvent         *message)
 {
   static const Raftoral__ClusterEvent init_value = RAFTORAL__CLUSTER_EVENT__INIT;
   *message = init_value;
-}
-size_t raftoral__cluster_event__get_packed_size
-                     (const Raftoral__ClusterEvent *message)
-{
-  assert(message->base.descriptor == &raftoral__cluster_event__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__cluster_event__pack
-                     (const Raftoral__ClusterEvent *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__cluster_event__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__cluster_event__pack_to_buffer
-                     (const Raftoral__ClusterEvent *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__cluster_event__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ClusterEvent *
        raftoral__cluster_event__unpack
@@ -2068,40 +743,11 @@ Raftoral__ClusterEvent *
      protobuf_c_message_unpack (&raftoral__cluster_event__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__cluster_event__free_unpacked
-                     (Raftoral__ClusterEvent *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__cluster_event__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_waits_request__init
                      (Raftoral__GetWaitsRequest         *message)
 {
   static const Raftoral__GetWaitsRequest init_value = RAFTORAL__GET_WAITS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_waits_request__get_packed_size
-                     (const Raftoral__GetWaitsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_waits_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_waits_request__pack
-                     (const Raftoral__GetWaitsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_waits_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_waits_request__pack_to_buffer
-                     (const Raftoral__GetWaitsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_waits_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetWaitsRequest *
        raftoral__get_waits_request__unpack
@@ -2113,40 +759,11 @@ Raftoral__GetWaitsRequest *
      protobuf_c_message_unpack (&raftoral__get_waits_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_waits_request__free_unpacked
-                     (Raftoral__GetWaitsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_waits_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_waits_response__init
                      (Raftoral__GetWaitsResponse         *message)
 {
   static const Raftoral__GetWaitsResponse init_value = RAFTORAL__GET_WAITS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_waits_response__get_packed_size
-                     (const Raftoral__GetWaitsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_waits_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_waits_response__pack
-                     (const Raftoral__GetWaitsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_waits_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_waits_response__pack_to_buffer
-                     (const Raftoral__GetWaitsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_waits_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetWaitsResponse *
        raftoral__get_waits_response__unpack
@@ -2158,40 +775,11 @@ Raftoral__GetWaitsResponse *
      protobuf_c_message_unpack (&raftoral__get_waits_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_waits_response__free_unpacked
-                     (Raftoral__GetWaitsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_waits_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__run_wait__init
                      (Raftoral__RunWait         *message)
 {
   static const Raftoral__RunWait init_value = RAFTORAL__RUN_WAIT__INIT;
   *message = init_value;
-}
-size_t raftoral__run_wait__get_packed_size
-                     (const Raftoral__RunWait *message)
-{
-  assert(message->base.descriptor == &raftoral__run_wait__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__run_wait__pack
-                     (const Raftoral__RunWait *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__run_wait__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__run_wait__pack_to_buffer
-                     (const Raftoral__RunWait *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__run_wait__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RunWait *
        raftoral__run_wait__unpack
@@ -2203,40 +791,11 @@ Raftoral__RunWait *
      protobuf_c_message_unpack (&raftoral__run_wait__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__run_wait__free_unpacked
-                     (Raftoral__RunWait *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__run_wait__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__stuck_child__init
                      (Raftoral__StuckChild         *message)
 {
   static const Raftoral__StuckChild init_value = RAFTORAL__STUCK_CHILD__INIT;
   *message = init_value;
-}
-size_t raftoral__stuck_child__get_packed_size
-                     (const Raftoral__StuckChild *message)
-{
-  assert(message->base.descriptor == &raftoral__stuck_child__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__stuck_child__pack
-                     (const Raftoral__StuckChild *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__stuck_child__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__stuck_child__pack_to_buffer
-                     (const Raftoral__StuckChild *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__stuck_child__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StuckChild *
        raftoral__stuck_child__unpack
@@ -2248,40 +807,11 @@ Raftoral__StuckChild *
      protobuf_c_message_unpack (&raftoral__stuck_child__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__stuck_child__free_unpacked
-                     (Raftoral__StuckChild *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__stuck_child__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_queues_request__init
                      (Raftoral__ListQueuesRequest         *message)
 {
   static const Raftoral__ListQueuesRequest init_value = RAFTORAL__LIST_QUEUES_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__list_queues_request__get_packed_size
-                     (const Raftoral__ListQueuesRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__list_queues_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_queues_request__pack
-                     (const Raftoral__ListQueuesRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_queues_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_queues_request__pack_to_buffer
-                     (const Raftoral__ListQueuesRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_queues_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListQueuesRequest *
        raftoral__list_queues_request__unpack
@@ -2293,40 +823,11 @@ Raftoral__ListQueuesRequest *
      protobuf_c_message_unpack (&raftoral__list_queues_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_queues_request__free_unpacked
-                     (Raftoral__ListQueuesRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_queues_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_queues_response__init
                      (Raftoral__ListQueuesResponse         *message)
 {
   static const Raftoral__ListQueuesResponse init_value = RAFTORAL__LIST_QUEUES_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__list_queues_response__get_packed_size
-                     (const Raftoral__ListQueuesResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__list_queues_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_queues_response__pack
-                     (const Raftoral__ListQueuesResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_queues_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_queues_response__pack_to_buffer
-                     (const Raftoral__ListQueuesResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_queues_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListQueuesResponse *
        raftoral__list_queues_response__unpack
@@ -2338,40 +839,11 @@ Raftoral__ListQueuesResponse *
      protobuf_c_message_unpack (&raftoral__list_queues_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_queues_response__free_unpacked
-                     (Raftoral__ListQueuesResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_queues_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__queue_report__init
                      (Raftoral__QueueReport         *message)
 {
   static const Raftoral__QueueReport init_value = RAFTORAL__QUEUE_REPORT__INIT;
   *message = init_value;
-}
-size_t raftoral__queue_report__get_packed_size
-                     (const Raftoral__QueueReport *message)
-{
-  assert(message->base.descriptor == &raftoral__queue_report__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__queue_report__pack
-                     (const Raftoral__QueueReport *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__queue_report__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__queue_report__pack_to_buffer
-                     (const Raftoral__QueueReport *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__queue_report__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__QueueReport *
        raftoral__queue_report__unpack
@@ -2383,40 +855,11 @@ Raftoral__QueueReport *
      protobuf_c_message_unpack (&raftoral__queue_report__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__queue_report__free_unpacked
-                     (Raftoral__QueueReport *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__queue_report__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__queue_poller__init
                      (Raftoral__QueuePoller         *message)
 {
   static const Raftoral__QueuePoller init_value = RAFTORAL__QUEUE_POLLER__INIT;
   *message = init_value;
-}
-size_t raftoral__queue_poller__get_packed_size
-                     (const Raftoral__QueuePoller *message)
-{
-  assert(message->base.descriptor == &raftoral__queue_poller__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__queue_poller__pack
-                     (const Raftoral__QueuePoller *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__queue_poller__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__queue_poller__pack_to_buffer
-                     (const Raftoral__QueuePoller *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__queue_poller__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__QueuePoller *
        raftoral__queue_poller__unpack
@@ -2428,40 +871,11 @@ Raftoral__QueuePoller *
      protobuf_c_message_unpack (&raftoral__queue_poller__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__queue_poller__free_unpacked
-                     (Raftoral__QueuePoller *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__queue_poller__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__resend_callbacks_request__init
                      (Raftoral__ResendCallbacksRequest         *message)
 {
   static const Raftoral__ResendCallbacksRequest init_value = RAFTORAL__RESEND_CALLBACKS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__resend_callbacks_request__get_packed_size
-                     (const Raftoral__ResendCallbacksRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__resend_callbacks_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__resend_callbacks_request__pack
-                     (const Raftoral__ResendCallbacksRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__resend_callbacks_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__resend_callbacks_request__pack_to_buffer
-                     (const Raftoral__ResendCallbacksRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__resend_callbacks_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ResendCallbacksRequest *
        raftoral__resend_callbacks_request__unpack
@@ -2473,40 +887,11 @@ Raftoral__ResendCallbacksRequest *
      protobuf_c_message_unpack (&raftoral__resend_callbacks_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__resend_callbacks_request__free_unpacked
-                     (Raftoral__ResendCallbacksRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__resend_callbacks_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__resend_callbacks_response__init
                      (Raftoral__ResendCallbacksResponse         *message)
 {
   static const Raftoral__ResendCallbacksResponse init_value = RAFTORAL__RESEND_CALLBACKS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__resend_callbacks_response__get_packed_size
-                     (const Raftoral__ResendCallbacksResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__resend_callbacks_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__resend_callbacks_response__pack
-                     (const Raftoral__ResendCallbacksResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__resend_callbacks_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__resend_callbacks_response__pack_to_buffer
-                     (const Raftoral__ResendCallbacksResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__resend_callbacks_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ResendCallbacksResponse *
        raftoral__resend_callbacks_response__unpack
@@ -2518,40 +903,11 @@ Raftoral__ResendCallbacksResponse *
      protobuf_c_message_unpack (&raftoral__resend_callbacks_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__resend_callbacks_response__free_unpacked
-                     (Raftoral__ResendCallbacksResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__resend_callbacks_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_pollers_request__init
                      (Raftoral__GetPollersRequest         *message)
 {
   static const Raftoral__GetPollersRequest init_value = RAFTORAL__GET_POLLERS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_pollers_request__get_packed_size
-                     (const Raftoral__GetPollersRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_pollers_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_pollers_request__pack
-                     (const Raftoral__GetPollersRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_pollers_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_pollers_request__pack_to_buffer
-                     (const Raftoral__GetPollersRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_pollers_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetPollersRequest *
        raftoral__get_pollers_request__unpack
@@ -2563,40 +919,11 @@ Raftoral__GetPollersRequest *
      protobuf_c_message_unpack (&raftoral__get_pollers_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_pollers_request__free_unpacked
-                     (Raftoral__GetPollersRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_pollers_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_pollers_response__init
                      (Raftoral__GetPollersResponse         *message)
 {
   static const Raftoral__GetPollersResponse init_value = RAFTORAL__GET_POLLERS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_pollers_response__get_packed_size
-                     (const Raftoral__GetPollersResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_pollers_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_pollers_response__pack
-                     (const Raftoral__GetPollersResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_pollers_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_pollers_response__pack_to_buffer
-                     (const Raftoral__GetPollersResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_pollers_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetPollersResponse *
        raftoral__get_pollers_response__unpack
@@ -2608,40 +935,11 @@ Raftoral__GetPollersResponse *
      protobuf_c_message_unpack (&raftoral__get_pollers_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_pollers_response__free_unpacked
-                     (Raftoral__GetPollersResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_pollers_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__polled_queue__init
                      (Raftoral__PolledQueue         *message)
 {
   static const Raftoral__PolledQueue init_value = RAFTORAL__POLLED_QUEUE__INIT;
   *message = init_value;
-}
-size_t raftoral__polled_queue__get_packed_size
-                     (const Raftoral__PolledQueue *message)
-{
-  assert(message->base.descriptor == &raftoral__polled_queue__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__polled_queue__pack
-                     (const Raftoral__PolledQueue *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__polled_queue__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__polled_queue__pack_to_buffer
-                     (const Raftoral__PolledQueue *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__polled_queue__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PolledQueue *
        raftoral__polled_queue__unpack
@@ -2653,40 +951,11 @@ Raftoral__PolledQueue *
      protobuf_c_message_unpack (&raftoral__polled_queue__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__polled_queue__free_unpacked
-                     (Raftoral__PolledQueue *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__polled_queue__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__queue_versions__init
                      (Raftoral__QueueVersions         *message)
 {
   static const Raftoral__QueueVersions init_value = RAFTORAL__QUEUE_VERSIONS__INIT;
   *message = init_value;
-}
-size_t raftoral__queue_versions__get_packed_size
-                     (const Raftoral__QueueVersions *message)
-{
-  assert(message->base.descriptor == &raftoral__queue_versions__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__queue_versions__pack
-                     (const Raftoral__QueueVersions *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__queue_versions__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__queue_versions__pack_to_buffer
-                     (const Raftoral__QueueVersions *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__queue_versions__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__QueueVersions *
        raftoral__queue_versions__unpack
@@ -2698,40 +967,11 @@ Raftoral__QueueVersions *
      protobuf_c_message_unpack (&raftoral__queue_versions__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__queue_versions__free_unpacked
-                     (Raftoral__QueueVersions *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__queue_versions__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_node_report_request__init
                      (Raftoral__GetNodeReportRequest         *message)
 {
   static const Raftoral__GetNodeReportRequest init_value = RAFTORAL__GET_NODE_REPORT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_node_report_request__get_packed_size
-                     (const Raftoral__GetNodeReportRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_node_report_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_node_report_request__pack
-                     (const Raftoral__GetNodeReportRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_node_report_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_node_report_request__pack_to_buffer
-                     (const Raftoral__GetNodeReportRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_node_report_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetNodeReportRequest *
        raftoral__get_node_report_request__unpack
@@ -2743,40 +983,11 @@ Raftoral__GetNodeReportRequest *
      protobuf_c_message_unpack (&raftoral__get_node_report_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_node_report_request__free_unpacked
-                     (Raftoral__GetNodeReportRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_node_report_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_node_report_response__init
                      (Raftoral__GetNodeReportResponse         *message)
 {
   static const Raftoral__GetNodeReportResponse init_value = RAFTORAL__GET_NODE_REPORT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_node_report_response__get_packed_size
-                     (const Raftoral__GetNodeReportResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_node_report_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_node_report_response__pack
-                     (const Raftoral__GetNodeReportResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_node_report_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_node_report_response__pack_to_buffer
-                     (const Raftoral__GetNodeReportResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_node_report_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetNodeReportResponse *
        raftoral__get_node_report_response__unpack
@@ -2788,40 +999,11 @@ Raftoral__GetNodeReportResponse *
      protobuf_c_message_unpack (&raftoral__get_node_report_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_node_report_response__free_unpacked
-                     (Raftoral__GetNodeReportResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_node_report_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_lost_attempts_request__init
                      (Raftoral__ListLostAttemptsRequest         *message)
 {
   static const Raftoral__ListLostAttemptsRequest init_value = RAFTORAL__LIST_LOST_ATTEMPTS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__list_lost_attempts_request__get_packed_size
-                     (const Raftoral__ListLostAttemptsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__list_lost_attempts_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_lost_attempts_request__pack
-                     (const Raftoral__ListLostAttemptsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_lost_attempts_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_lost_attempts_request__pack_to_buffer
-                     (const Raftoral__ListLostAttemptsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_lost_attempts_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListLostAttemptsRequest *
        raftoral__list_lost_attempts_request__unpack
@@ -2833,40 +1015,11 @@ Raftoral__ListLostAttemptsRequest *
      protobuf_c_message_unpack (&raftoral__list_lost_attempts_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_lost_attempts_request__free_unpacked
-                     (Raftoral__ListLostAttemptsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_lost_attempts_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_lost_attempts_response__init
                      (Raftoral__ListLostAttemptsResponse         *message)
 {
   static const Raftoral__ListLostAttemptsResponse init_value = RAFTORAL__LIST_LOST_ATTEMPTS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__list_lost_attempts_response__get_packed_size
-                     (const Raftoral__ListLostAttemptsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__list_lost_attempts_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_lost_attempts_response__pack
-                     (const Raftoral__ListLostAttemptsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_lost_attempts_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_lost_attempts_response__pack_to_buffer
-                     (const Raftoral__ListLostAttemptsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_lost_attempts_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListLostAttemptsResponse *
        raftoral__list_lost_attempts_response__unpack
@@ -2878,40 +1031,11 @@ Raftoral__ListLostAttemptsResponse *
      protobuf_c_message_unpack (&raftoral__list_lost_attempts_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_lost_attempts_response__free_unpacked
-                     (Raftoral__ListLostAttemptsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_lost_attempts_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__lost_attempt__init
                      (Raftoral__LostAttempt         *message)
 {
   static const Raftoral__LostAttempt init_value = RAFTORAL__LOST_ATTEMPT__INIT;
   *message = init_value;
-}
-size_t raftoral__lost_attempt__get_packed_size
-                     (const Raftoral__LostAttempt *message)
-{
-  assert(message->base.descriptor == &raftoral__lost_attempt__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__lost_attempt__pack
-                     (const Raftoral__LostAttempt *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__lost_attempt__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__lost_attempt__pack_to_buffer
-                     (const Raftoral__LostAttempt *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__lost_attempt__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__LostAttempt *
        raftoral__lost_attempt__unpack
@@ -2923,40 +1047,11 @@ Raftoral__LostAttempt *
      protobuf_c_message_unpack (&raftoral__lost_attempt__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__lost_attempt__free_unpacked
-                     (Raftoral__LostAttempt *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__lost_attempt__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__decide_lost_attempt_request__init
                      (Raftoral__DecideLostAttemptRequest         *message)
 {
   static const Raftoral__DecideLostAttemptRequest init_value = RAFTORAL__DECIDE_LOST_ATTEMPT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__decide_lost_attempt_request__get_packed_size
-                     (const Raftoral__DecideLostAttemptRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__decide_lost_attempt_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__decide_lost_attempt_request__pack
-                     (const Raftoral__DecideLostAttemptRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__decide_lost_attempt_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__decide_lost_attempt_request__pack_to_buffer
-                     (const Raftoral__DecideLostAttemptRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__decide_lost_attempt_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DecideLostAttemptRequest *
        raftoral__decide_lost_attempt_request__unpack
@@ -2968,40 +1063,11 @@ Raftoral__DecideLostAttemptRequest *
      protobuf_c_message_unpack (&raftoral__decide_lost_attempt_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__decide_lost_attempt_request__free_unpacked
-                     (Raftoral__DecideLostAttemptRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__decide_lost_attempt_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__decide_lost_attempt_response__init
                      (Raftoral__DecideLostAttemptResponse         *message)
 {
   static const Raftoral__DecideLostAttemptResponse init_value = RAFTORAL__DECIDE_LOST_ATTEMPT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__decide_lost_attempt_response__get_packed_size
-                     (const Raftoral__DecideLostAttemptResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__decide_lost_attempt_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__decide_lost_attempt_response__pack
-                     (const Raftoral__DecideLostAttemptResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__decide_lost_attempt_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__decide_lost_attempt_response__pack_to_buffer
-                     (const Raftoral__DecideLostAttemptResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__decide_lost_attempt_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DecideLostAttemptResponse *
        raftoral__decide_lost_attempt_response__unpack
@@ -3013,40 +1079,11 @@ Raftoral__DecideLostAttemptResponse *
      protobuf_c_message_unpack (&raftoral__decide_lost_attempt_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__decide_lost_attempt_response__free_unpacked
-                     (Raftoral__DecideLostAttemptResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__decide_lost_attempt_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__release_restored_work_request__init
                      (Raftoral__ReleaseRestoredWorkRequest         *message)
 {
   static const Raftoral__ReleaseRestoredWorkRequest init_value = RAFTORAL__RELEASE_RESTORED_WORK_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__release_restored_work_request__get_packed_size
-                     (const Raftoral__ReleaseRestoredWorkRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__release_restored_work_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__release_restored_work_request__pack
-                     (const Raftoral__ReleaseRestoredWorkRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__release_restored_work_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__release_restored_work_request__pack_to_buffer
-                     (const Raftoral__ReleaseRestoredWorkRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__release_restored_work_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReleaseRestoredWorkRequest *
        raftoral__release_restored_work_request__unpack
@@ -3058,40 +1095,11 @@ Raftoral__ReleaseRestoredWorkRequest *
      protobuf_c_message_unpack (&raftoral__release_restored_work_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__release_restored_work_request__free_unpacked
-                     (Raftoral__ReleaseRestoredWorkRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__release_restored_work_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__release_restored_work_response__init
                      (Raftoral__ReleaseRestoredWorkResponse         *message)
 {
   static const Raftoral__ReleaseRestoredWorkResponse init_value = RAFTORAL__RELEASE_RESTORED_WORK_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__release_restored_work_response__get_packed_size
-                     (const Raftoral__ReleaseRestoredWorkResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__release_restored_work_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__release_restored_work_response__pack
-                     (const Raftoral__ReleaseRestoredWorkResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__release_restored_work_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__release_restored_work_response__pack_to_buffer
-                     (const Raftoral__ReleaseRestoredWorkResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__release_restored_work_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReleaseRestoredWorkResponse *
        raftoral__release_restored_work_response__unpack
@@ -3102,15 +1110,6 @@ Raftoral__ReleaseRestoredWorkResponse *
   return (Raftoral__ReleaseRestoredWorkResponse *)
      protobuf_c_message_unpack (&raftoral__release_restored_work_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__release_restored_work_response__free_unpacked
-                     (Raftoral__ReleaseRestoredWorkResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__release_restored_work_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__get_overview_request__field_descriptors[3] =
 {

@@ -13,26 +13,6 @@ void   raftoral__export_runs_request__init
   static const Raftoral__ExportRunsRequest init_value = RAFTORAL__EXPORT_RUNS_REQUEST__INIT;
   *message = init_value;
 }
-size_t raftoral__export_runs_request__get_packed_size
-                     (const Raftoral__ExportRunsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__export_runs_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__export_runs_request__pack
-                     (const Raftoral__ExportRunsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__export_runs_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__export_runs_request__pack_to_buffer
-                     (const Raftoral__ExportRunsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__export_runs_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__ExportRunsRequest *
        raftoral__export_runs_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__ExportRunsRequest *
      protobuf_c_message_unpack (&raftoral__export_runs_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__export_runs_request__free_unpacked
-                     (Raftoral__ExportRunsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__export_runs_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__export_runs_response__init
                      (Raftoral__ExportRunsResponse         *message)
 {
   static const Raftoral__ExportRunsResponse init_value = RAFTORAL__EXPORT_RUNS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__export_runs_response__get_packed_size
-                     (const Raftoral__ExportRunsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__export_runs_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__export_runs_response__pack
-                     (const Raftoral__ExportRunsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__export_runs_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__export_runs_response__pack_to_buffer
-                     (const Raftoral__ExportRunsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__export_runs_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ExportRunsResponse *
        raftoral__export_runs_response__unpack
@@ -88,40 +39,11 @@ Raftoral__ExportRunsResponse *
      protobuf_c_message_unpack (&raftoral__export_runs_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__export_runs_response__free_unpacked
-                     (Raftoral__ExportRunsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__export_runs_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__exported_class__init
                      (Raftoral__ExportedClass         *message)
 {
   static const Raftoral__ExportedClass init_value = RAFTORAL__EXPORTED_CLASS__INIT;
   *message = init_value;
-}
-size_t raftoral__exported_class__get_packed_size
-                     (const Raftoral__ExportedClass *message)
-{
-  assert(message->base.descriptor == &raftoral__exported_class__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__exported_class__pack
-                     (const Raftoral__ExportedClass *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__exported_class__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__exported_class__pack_to_buffer
-                     (const Raftoral__ExportedClass *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__exported_class__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ExportedClass *
        raftoral__exported_class__unpack
@@ -133,40 +55,11 @@ Raftoral__ExportedClass *
      protobuf_c_message_unpack (&raftoral__exported_class__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__exported_class__free_unpacked
-                     (Raftoral__ExportedClass *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__exported_class__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__export_position__init
                      (Raftoral__ExportPosition         *message)
 {
   static const Raftoral__ExportPosition init_value = RAFTORAL__EXPORT_POSITION__INIT;
   *message = init_value;
-}
-size_t raftoral__export_position__get_packed_size
-                     (const Raftoral__ExportPosition *message)
-{
-  assert(message->base.descriptor == &raftoral__export_position__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__export_position__pack
-                     (const Raftoral__ExportPosition *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__export_position__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__export_position__pack_to_buffer
-                     (const Raftoral__ExportPosition *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__export_position__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ExportPosition *
        raftoral__export_position__unpack
@@ -178,40 +71,11 @@ Raftoral__ExportPosition *
      protobuf_c_message_unpack (&raftoral__export_position__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__export_position__free_unpacked
-                     (Raftoral__ExportPosition *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__export_position__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__hold_run_request__init
                      (Raftoral__HoldRunRequest         *message)
 {
   static const Raftoral__HoldRunRequest init_value = RAFTORAL__HOLD_RUN_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__hold_run_request__get_packed_size
-                     (const Raftoral__HoldRunRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__hold_run_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__hold_run_request__pack
-                     (const Raftoral__HoldRunRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__hold_run_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__hold_run_request__pack_to_buffer
-                     (const Raftoral__HoldRunRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__hold_run_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__HoldRunRequest *
        raftoral__hold_run_request__unpack
@@ -223,40 +87,11 @@ Raftoral__HoldRunRequest *
      protobuf_c_message_unpack (&raftoral__hold_run_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__hold_run_request__free_unpacked
-                     (Raftoral__HoldRunRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__hold_run_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__hold_run_response__init
                      (Raftoral__HoldRunResponse         *message)
 {
   static const Raftoral__HoldRunResponse init_value = RAFTORAL__HOLD_RUN_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__hold_run_response__get_packed_size
-                     (const Raftoral__HoldRunResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__hold_run_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__hold_run_response__pack
-                     (const Raftoral__HoldRunResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__hold_run_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__hold_run_response__pack_to_buffer
-                     (const Raftoral__HoldRunResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__hold_run_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__HoldRunResponse *
        raftoral__hold_run_response__unpack
@@ -268,40 +103,11 @@ Raftoral__HoldRunResponse *
      protobuf_c_message_unpack (&raftoral__hold_run_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__hold_run_response__free_unpacked
-                     (Raftoral__HoldRunResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__hold_run_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__survey_families_request__init
                      (Raftoral__SurveyFamiliesRequest         *message)
 {
   static const Raftoral__SurveyFamiliesRequest init_value = RAFTORAL__SURVEY_FAMILIES_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__survey_families_request__get_packed_size
-                     (const Raftoral__SurveyFamiliesRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__survey_families_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__survey_families_request__pack
-                     (const Raftoral__SurveyFamiliesRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__survey_families_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__survey_families_request__pack_to_buffer
-                     (const Raftoral__SurveyFamiliesRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__survey_families_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SurveyFamiliesRequest *
        raftoral__survey_families_request__unpack
@@ -313,40 +119,11 @@ Raftoral__SurveyFamiliesRequest *
      protobuf_c_message_unpack (&raftoral__survey_families_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__survey_families_request__free_unpacked
-                     (Raftoral__SurveyFamiliesRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__survey_families_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__survey_families_response__init
                      (Raftoral__SurveyFamiliesResponse         *message)
 {
   static const Raftoral__SurveyFamiliesResponse init_value = RAFTORAL__SURVEY_FAMILIES_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__survey_families_response__get_packed_size
-                     (const Raftoral__SurveyFamiliesResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__survey_families_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__survey_families_response__pack
-                     (const Raftoral__SurveyFamiliesResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__survey_families_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__survey_families_response__pack_to_buffer
-                     (const Raftoral__SurveyFamiliesResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__survey_families_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SurveyFamiliesResponse *
        raftoral__survey_families_response__unpack
@@ -358,40 +135,11 @@ Raftoral__SurveyFamiliesResponse *
      protobuf_c_message_unpack (&raftoral__survey_families_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__survey_families_response__free_unpacked
-                     (Raftoral__SurveyFamiliesResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__survey_families_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__family_standing__init
                      (Raftoral__FamilyStanding         *message)
 {
   static const Raftoral__FamilyStanding init_value = RAFTORAL__FAMILY_STANDING__INIT;
   *message = init_value;
-}
-size_t raftoral__family_standing__get_packed_size
-                     (const Raftoral__FamilyStanding *message)
-{
-  assert(message->base.descriptor == &raftoral__family_standing__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__family_standing__pack
-                     (const Raftoral__FamilyStanding *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__family_standing__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__family_standing__pack_to_buffer
-                     (const Raftoral__FamilyStanding *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__family_standing__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FamilyStanding *
        raftoral__family_standing__unpack
@@ -403,40 +151,11 @@ Raftoral__FamilyStanding *
      protobuf_c_message_unpack (&raftoral__family_standing__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__family_standing__free_unpacked
-                     (Raftoral__FamilyStanding *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__family_standing__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__check_hold_request__init
                      (Raftoral__CheckHoldRequest         *message)
 {
   static const Raftoral__CheckHoldRequest init_value = RAFTORAL__CHECK_HOLD_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__check_hold_request__get_packed_size
-                     (const Raftoral__CheckHoldRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__check_hold_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__check_hold_request__pack
-                     (const Raftoral__CheckHoldRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__check_hold_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__check_hold_request__pack_to_buffer
-                     (const Raftoral__CheckHoldRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__check_hold_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CheckHoldRequest *
        raftoral__check_hold_request__unpack
@@ -448,40 +167,11 @@ Raftoral__CheckHoldRequest *
      protobuf_c_message_unpack (&raftoral__check_hold_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__check_hold_request__free_unpacked
-                     (Raftoral__CheckHoldRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__check_hold_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__check_hold_response__init
                      (Raftoral__CheckHoldResponse         *message)
 {
   static const Raftoral__CheckHoldResponse init_value = RAFTORAL__CHECK_HOLD_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__check_hold_response__get_packed_size
-                     (const Raftoral__CheckHoldResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__check_hold_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__check_hold_response__pack
-                     (const Raftoral__CheckHoldResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__check_hold_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__check_hold_response__pack_to_buffer
-                     (const Raftoral__CheckHoldResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__check_hold_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CheckHoldResponse *
        raftoral__check_hold_response__unpack
@@ -493,40 +183,11 @@ Raftoral__CheckHoldResponse *
      protobuf_c_message_unpack (&raftoral__check_hold_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__check_hold_response__free_unpacked
-                     (Raftoral__CheckHoldResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__check_hold_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__sync_import_request__init
                      (Raftoral__SyncImportRequest         *message)
 {
   static const Raftoral__SyncImportRequest init_value = RAFTORAL__SYNC_IMPORT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__sync_import_request__get_packed_size
-                     (const Raftoral__SyncImportRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__sync_import_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__sync_import_request__pack
-                     (const Raftoral__SyncImportRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__sync_import_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__sync_import_request__pack_to_buffer
-                     (const Raftoral__SyncImportRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__sync_import_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SyncImportRequest *
        raftoral__sync_import_request__unpack
@@ -538,40 +199,11 @@ Raftoral__SyncImportRequest *
      protobuf_c_message_unpack (&raftoral__sync_import_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__sync_import_request__free_unpacked
-                     (Raftoral__SyncImportRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__sync_import_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__sync_import_response__init
                      (Raftoral__SyncImportResponse         *message)
 {
   static const Raftoral__SyncImportResponse init_value = RAFTORAL__SYNC_IMPORT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__sync_import_response__get_packed_size
-                     (const Raftoral__SyncImportResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__sync_import_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__sync_import_response__pack
-                     (const Raftoral__SyncImportResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__sync_import_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__sync_import_response__pack_to_buffer
-                     (const Raftoral__SyncImportResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__sync_import_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SyncImportResponse *
        raftoral__sync_import_response__unpack
@@ -582,15 +214,6 @@ Raftoral__SyncImportResponse *
   return (Raftoral__SyncImportResponse *)
      protobuf_c_message_unpack (&raftoral__sync_import_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__sync_import_response__free_unpacked
-                     (Raftoral__SyncImportResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__sync_import_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__export_runs_request__field_descriptors[6] =
 {

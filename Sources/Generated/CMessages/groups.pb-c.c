@@ -13,26 +13,6 @@ void   raftoral__namespace_place__init
   static const Raftoral__NamespacePlace init_value = RAFTORAL__NAMESPACE_PLACE__INIT;
   *message = init_value;
 }
-size_t raftoral__namespace_place__get_packed_size
-                     (const Raftoral__NamespacePlace *message)
-{
-  assert(message->base.descriptor == &raftoral__namespace_place__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__namespace_place__pack
-                     (const Raftoral__NamespacePlace *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__namespace_place__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__namespace_place__pack_to_buffer
-                     (const Raftoral__NamespacePlace *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__namespace_place__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__NamespacePlace *
        raftoral__namespace_place__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__NamespacePlace *
      protobuf_c_message_unpack (&raftoral__namespace_place__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__namespace_place__free_unpacked
-                     (Raftoral__NamespacePlace *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__namespace_place__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__add_group_request__init
                      (Raftoral__AddGroupRequest         *message)
 {
   static const Raftoral__AddGroupRequest init_value = RAFTORAL__ADD_GROUP_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__add_group_request__get_packed_size
-                     (const Raftoral__AddGroupRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__add_group_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__add_group_request__pack
-                     (const Raftoral__AddGroupRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__add_group_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__add_group_request__pack_to_buffer
-                     (const Raftoral__AddGroupRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__add_group_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__AddGroupRequest *
        raftoral__add_group_request__unpack
@@ -88,40 +39,11 @@ Raftoral__AddGroupRequest *
      protobuf_c_message_unpack (&raftoral__add_group_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__add_group_request__free_unpacked
-                     (Raftoral__AddGroupRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__add_group_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__add_group_response__init
                      (Raftoral__AddGroupResponse         *message)
 {
   static const Raftoral__AddGroupResponse init_value = RAFTORAL__ADD_GROUP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__add_group_response__get_packed_size
-                     (const Raftoral__AddGroupResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__add_group_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__add_group_response__pack
-                     (const Raftoral__AddGroupResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__add_group_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__add_group_response__pack_to_buffer
-                     (const Raftoral__AddGroupResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__add_group_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__AddGroupResponse *
        raftoral__add_group_response__unpack
@@ -133,40 +55,11 @@ Raftoral__AddGroupResponse *
      protobuf_c_message_unpack (&raftoral__add_group_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__add_group_response__free_unpacked
-                     (Raftoral__AddGroupResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__add_group_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__split_group_request__init
                      (Raftoral__SplitGroupRequest         *message)
 {
   static const Raftoral__SplitGroupRequest init_value = RAFTORAL__SPLIT_GROUP_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__split_group_request__get_packed_size
-                     (const Raftoral__SplitGroupRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__split_group_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__split_group_request__pack
-                     (const Raftoral__SplitGroupRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__split_group_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__split_group_request__pack_to_buffer
-                     (const Raftoral__SplitGroupRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__split_group_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SplitGroupRequest *
        raftoral__split_group_request__unpack
@@ -178,40 +71,11 @@ Raftoral__SplitGroupRequest *
      protobuf_c_message_unpack (&raftoral__split_group_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__split_group_request__free_unpacked
-                     (Raftoral__SplitGroupRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__split_group_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__split_group_response__init
                      (Raftoral__SplitGroupResponse         *message)
 {
   static const Raftoral__SplitGroupResponse init_value = RAFTORAL__SPLIT_GROUP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__split_group_response__get_packed_size
-                     (const Raftoral__SplitGroupResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__split_group_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__split_group_response__pack
-                     (const Raftoral__SplitGroupResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__split_group_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__split_group_response__pack_to_buffer
-                     (const Raftoral__SplitGroupResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__split_group_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SplitGroupResponse *
        raftoral__split_group_response__unpack
@@ -223,40 +87,11 @@ Raftoral__SplitGroupResponse *
      protobuf_c_message_unpack (&raftoral__split_group_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__split_group_response__free_unpacked
-                     (Raftoral__SplitGroupResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__split_group_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__abort_split_request__init
                      (Raftoral__AbortSplitRequest         *message)
 {
   static const Raftoral__AbortSplitRequest init_value = RAFTORAL__ABORT_SPLIT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__abort_split_request__get_packed_size
-                     (const Raftoral__AbortSplitRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__abort_split_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__abort_split_request__pack
-                     (const Raftoral__AbortSplitRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__abort_split_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__abort_split_request__pack_to_buffer
-                     (const Raftoral__AbortSplitRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__abort_split_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__AbortSplitRequest *
        raftoral__abort_split_request__unpack
@@ -268,40 +103,11 @@ Raftoral__AbortSplitRequest *
      protobuf_c_message_unpack (&raftoral__abort_split_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__abort_split_request__free_unpacked
-                     (Raftoral__AbortSplitRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__abort_split_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__abort_split_response__init
                      (Raftoral__AbortSplitResponse         *message)
 {
   static const Raftoral__AbortSplitResponse init_value = RAFTORAL__ABORT_SPLIT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__abort_split_response__get_packed_size
-                     (const Raftoral__AbortSplitResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__abort_split_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__abort_split_response__pack
-                     (const Raftoral__AbortSplitResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__abort_split_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__abort_split_response__pack_to_buffer
-                     (const Raftoral__AbortSplitResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__abort_split_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__AbortSplitResponse *
        raftoral__abort_split_response__unpack
@@ -313,40 +119,11 @@ Raftoral__AbortSplitResponse *
      protobuf_c_message_unpack (&raftoral__abort_split_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__abort_split_response__free_unpacked
-                     (Raftoral__AbortSplitResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__abort_split_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__remove_group_request__init
                      (Raftoral__RemoveGroupRequest         *message)
 {
   static const Raftoral__RemoveGroupRequest init_value = RAFTORAL__REMOVE_GROUP_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__remove_group_request__get_packed_size
-                     (const Raftoral__RemoveGroupRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__remove_group_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__remove_group_request__pack
-                     (const Raftoral__RemoveGroupRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__remove_group_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__remove_group_request__pack_to_buffer
-                     (const Raftoral__RemoveGroupRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__remove_group_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RemoveGroupRequest *
        raftoral__remove_group_request__unpack
@@ -358,40 +135,11 @@ Raftoral__RemoveGroupRequest *
      protobuf_c_message_unpack (&raftoral__remove_group_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__remove_group_request__free_unpacked
-                     (Raftoral__RemoveGroupRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__remove_group_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__remove_group_response__init
                      (Raftoral__RemoveGroupResponse         *message)
 {
   static const Raftoral__RemoveGroupResponse init_value = RAFTORAL__REMOVE_GROUP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__remove_group_response__get_packed_size
-                     (const Raftoral__RemoveGroupResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__remove_group_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__remove_group_response__pack
-                     (const Raftoral__RemoveGroupResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__remove_group_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__remove_group_response__pack_to_buffer
-                     (const Raftoral__RemoveGroupResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__remove_group_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RemoveGroupResponse *
        raftoral__remove_group_response__unpack
@@ -403,40 +151,11 @@ Raftoral__RemoveGroupResponse *
      protobuf_c_message_unpack (&raftoral__remove_group_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__remove_group_response__free_unpacked
-                     (Raftoral__RemoveGroupResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__remove_group_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__close_group_request__init
                      (Raftoral__CloseGroupRequest         *message)
 {
   static const Raftoral__CloseGroupRequest init_value = RAFTORAL__CLOSE_GROUP_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__close_group_request__get_packed_size
-                     (const Raftoral__CloseGroupRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__close_group_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__close_group_request__pack
-                     (const Raftoral__CloseGroupRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__close_group_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__close_group_request__pack_to_buffer
-                     (const Raftoral__CloseGroupRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__close_group_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CloseGroupRequest *
        raftoral__close_group_request__unpack
@@ -448,40 +167,11 @@ Raftoral__CloseGroupRequest *
      protobuf_c_message_unpack (&raftoral__close_group_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__close_group_request__free_unpacked
-                     (Raftoral__CloseGroupRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__close_group_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__close_group_response__init
                      (Raftoral__CloseGroupResponse         *message)
 {
   static const Raftoral__CloseGroupResponse init_value = RAFTORAL__CLOSE_GROUP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__close_group_response__get_packed_size
-                     (const Raftoral__CloseGroupResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__close_group_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__close_group_response__pack
-                     (const Raftoral__CloseGroupResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__close_group_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__close_group_response__pack_to_buffer
-                     (const Raftoral__CloseGroupResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__close_group_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CloseGroupResponse *
        raftoral__close_group_response__unpack
@@ -493,40 +183,11 @@ Raftoral__CloseGroupResponse *
      protobuf_c_message_unpack (&raftoral__close_group_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__close_group_response__free_unpacked
-                     (Raftoral__CloseGroupResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__close_group_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__assign_node_request__init
                      (Raftoral__AssignNodeRequest         *message)
 {
   static const Raftoral__AssignNodeRequest init_value = RAFTORAL__ASSIGN_NODE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__assign_node_request__get_packed_size
-                     (const Raftoral__AssignNodeRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__assign_node_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__assign_node_request__pack
-                     (const Raftoral__AssignNodeRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__assign_node_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__assign_node_request__pack_to_buffer
-                     (const Raftoral__AssignNodeRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__assign_node_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__AssignNodeRequest *
        raftoral__assign_node_request__unpack
@@ -538,40 +199,11 @@ Raftoral__AssignNodeRequest *
      protobuf_c_message_unpack (&raftoral__assign_node_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__assign_node_request__free_unpacked
-                     (Raftoral__AssignNodeRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__assign_node_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__assign_node_response__init
                      (Raftoral__AssignNodeResponse         *message)
 {
   static const Raftoral__AssignNodeResponse init_value = RAFTORAL__ASSIGN_NODE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__assign_node_response__get_packed_size
-                     (const Raftoral__AssignNodeResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__assign_node_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__assign_node_response__pack
-                     (const Raftoral__AssignNodeResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__assign_node_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__assign_node_response__pack_to_buffer
-                     (const Raftoral__AssignNodeResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__assign_node_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__AssignNodeResponse *
        raftoral__assign_node_response__unpack
@@ -583,40 +215,11 @@ Raftoral__AssignNodeResponse *
      protobuf_c_message_unpack (&raftoral__assign_node_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__assign_node_response__free_unpacked
-                     (Raftoral__AssignNodeResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__assign_node_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_groups_request__init
                      (Raftoral__ListGroupsRequest         *message)
 {
   static const Raftoral__ListGroupsRequest init_value = RAFTORAL__LIST_GROUPS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__list_groups_request__get_packed_size
-                     (const Raftoral__ListGroupsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__list_groups_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_groups_request__pack
-                     (const Raftoral__ListGroupsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_groups_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_groups_request__pack_to_buffer
-                     (const Raftoral__ListGroupsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_groups_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListGroupsRequest *
        raftoral__list_groups_request__unpack
@@ -628,40 +231,11 @@ Raftoral__ListGroupsRequest *
      protobuf_c_message_unpack (&raftoral__list_groups_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_groups_request__free_unpacked
-                     (Raftoral__ListGroupsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_groups_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_groups_response__init
                      (Raftoral__ListGroupsResponse         *message)
 {
   static const Raftoral__ListGroupsResponse init_value = RAFTORAL__LIST_GROUPS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__list_groups_response__get_packed_size
-                     (const Raftoral__ListGroupsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__list_groups_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_groups_response__pack
-                     (const Raftoral__ListGroupsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_groups_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_groups_response__pack_to_buffer
-                     (const Raftoral__ListGroupsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_groups_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListGroupsResponse *
        raftoral__list_groups_response__unpack
@@ -673,40 +247,11 @@ Raftoral__ListGroupsResponse *
      protobuf_c_message_unpack (&raftoral__list_groups_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_groups_response__free_unpacked
-                     (Raftoral__ListGroupsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_groups_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__group_summary__init
                      (Raftoral__GroupSummary         *message)
 {
   static const Raftoral__GroupSummary init_value = RAFTORAL__GROUP_SUMMARY__INIT;
   *message = init_value;
-}
-size_t raftoral__group_summary__get_packed_size
-                     (const Raftoral__GroupSummary *message)
-{
-  assert(message->base.descriptor == &raftoral__group_summary__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__group_summary__pack
-                     (const Raftoral__GroupSummary *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__group_summary__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__group_summary__pack_to_buffer
-                     (const Raftoral__GroupSummary *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__group_summary__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GroupSummary *
        raftoral__group_summary__unpack
@@ -718,40 +263,11 @@ Raftoral__GroupSummary *
      protobuf_c_message_unpack (&raftoral__group_summary__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__group_summary__free_unpacked
-                     (Raftoral__GroupSummary *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__group_summary__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__split_progress__init
                      (Raftoral__SplitProgress         *message)
 {
   static const Raftoral__SplitProgress init_value = RAFTORAL__SPLIT_PROGRESS__INIT;
   *message = init_value;
-}
-size_t raftoral__split_progress__get_packed_size
-                     (const Raftoral__SplitProgress *message)
-{
-  assert(message->base.descriptor == &raftoral__split_progress__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__split_progress__pack
-                     (const Raftoral__SplitProgress *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__split_progress__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__split_progress__pack_to_buffer
-                     (const Raftoral__SplitProgress *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__split_progress__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SplitProgress *
        raftoral__split_progress__unpack
@@ -763,40 +279,11 @@ Raftoral__SplitProgress *
      protobuf_c_message_unpack (&raftoral__split_progress__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__split_progress__free_unpacked
-                     (Raftoral__SplitProgress *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__split_progress__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__describe_group_request__init
                      (Raftoral__DescribeGroupRequest         *message)
 {
   static const Raftoral__DescribeGroupRequest init_value = RAFTORAL__DESCRIBE_GROUP_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__describe_group_request__get_packed_size
-                     (const Raftoral__DescribeGroupRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__describe_group_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__describe_group_request__pack
-                     (const Raftoral__DescribeGroupRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__describe_group_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__describe_group_request__pack_to_buffer
-                     (const Raftoral__DescribeGroupRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__describe_group_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DescribeGroupRequest *
        raftoral__describe_group_request__unpack
@@ -808,40 +295,11 @@ Raftoral__DescribeGroupRequest *
      protobuf_c_message_unpack (&raftoral__describe_group_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__describe_group_request__free_unpacked
-                     (Raftoral__DescribeGroupRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__describe_group_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__describe_group_response__init
                      (Raftoral__DescribeGroupResponse         *message)
 {
   static const Raftoral__DescribeGroupResponse init_value = RAFTORAL__DESCRIBE_GROUP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__describe_group_response__get_packed_size
-                     (const Raftoral__DescribeGroupResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__describe_group_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__describe_group_response__pack
-                     (const Raftoral__DescribeGroupResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__describe_group_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__describe_group_response__pack_to_buffer
-                     (const Raftoral__DescribeGroupResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__describe_group_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DescribeGroupResponse *
        raftoral__describe_group_response__unpack
@@ -852,15 +310,6 @@ Raftoral__DescribeGroupResponse *
   return (Raftoral__DescribeGroupResponse *)
      protobuf_c_message_unpack (&raftoral__describe_group_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__describe_group_response__free_unpacked
-                     (Raftoral__DescribeGroupResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__describe_group_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__namespace_place__field_descriptors[7] =
 {

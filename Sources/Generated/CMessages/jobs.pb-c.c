@@ -13,26 +13,6 @@ void   raftoral__sync_batch_part_request__init
   static const Raftoral__SyncBatchPartRequest init_value = RAFTORAL__SYNC_BATCH_PART_REQUEST__INIT;
   *message = init_value;
 }
-size_t raftoral__sync_batch_part_request__get_packed_size
-                     (const Raftoral__SyncBatchPartRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__sync_batch_part_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__sync_batch_part_request__pack
-                     (const Raftoral__SyncBatchPartRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__sync_batch_part_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__sync_batch_part_request__pack_to_buffer
-                     (const Raftoral__SyncBatchPartRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__sync_batch_part_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__SyncBatchPartRequest *
        raftoral__sync_batch_part_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__SyncBatchPartRequest *
      protobuf_c_message_unpack (&raftoral__sync_batch_part_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__sync_batch_part_request__free_unpacked
-                     (Raftoral__SyncBatchPartRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__sync_batch_part_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__sync_batch_part_response__init
                      (Raftoral__SyncBatchPartResponse         *message)
 {
   static const Raftoral__SyncBatchPartResponse init_value = RAFTORAL__SYNC_BATCH_PART_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__sync_batch_part_response__get_packed_size
-                     (const Raftoral__SyncBatchPartResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__sync_batch_part_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__sync_batch_part_response__pack
-                     (const Raftoral__SyncBatchPartResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__sync_batch_part_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__sync_batch_part_response__pack_to_buffer
-                     (const Raftoral__SyncBatchPartResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__sync_batch_part_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SyncBatchPartResponse *
        raftoral__sync_batch_part_response__unpack
@@ -88,40 +39,11 @@ Raftoral__SyncBatchPartResponse *
      protobuf_c_message_unpack (&raftoral__sync_batch_part_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__sync_batch_part_response__free_unpacked
-                     (Raftoral__SyncBatchPartResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__sync_batch_part_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__examine_relative_request__init
                      (Raftoral__ExamineRelativeRequest         *message)
 {
   static const Raftoral__ExamineRelativeRequest init_value = RAFTORAL__EXAMINE_RELATIVE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__examine_relative_request__get_packed_size
-                     (const Raftoral__ExamineRelativeRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__examine_relative_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__examine_relative_request__pack
-                     (const Raftoral__ExamineRelativeRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__examine_relative_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__examine_relative_request__pack_to_buffer
-                     (const Raftoral__ExamineRelativeRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__examine_relative_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ExamineRelativeRequest *
        raftoral__examine_relative_request__unpack
@@ -133,40 +55,11 @@ Raftoral__ExamineRelativeRequest *
      protobuf_c_message_unpack (&raftoral__examine_relative_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__examine_relative_request__free_unpacked
-                     (Raftoral__ExamineRelativeRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__examine_relative_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__examine_relative_response__init
                      (Raftoral__ExamineRelativeResponse         *message)
 {
   static const Raftoral__ExamineRelativeResponse init_value = RAFTORAL__EXAMINE_RELATIVE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__examine_relative_response__get_packed_size
-                     (const Raftoral__ExamineRelativeResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__examine_relative_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__examine_relative_response__pack
-                     (const Raftoral__ExamineRelativeResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__examine_relative_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__examine_relative_response__pack_to_buffer
-                     (const Raftoral__ExamineRelativeResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__examine_relative_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ExamineRelativeResponse *
        raftoral__examine_relative_response__unpack
@@ -178,40 +71,11 @@ Raftoral__ExamineRelativeResponse *
      protobuf_c_message_unpack (&raftoral__examine_relative_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__examine_relative_response__free_unpacked
-                     (Raftoral__ExamineRelativeResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__examine_relative_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__reset_relative_request__init
                      (Raftoral__ResetRelativeRequest         *message)
 {
   static const Raftoral__ResetRelativeRequest init_value = RAFTORAL__RESET_RELATIVE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__reset_relative_request__get_packed_size
-                     (const Raftoral__ResetRelativeRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__reset_relative_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__reset_relative_request__pack
-                     (const Raftoral__ResetRelativeRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__reset_relative_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__reset_relative_request__pack_to_buffer
-                     (const Raftoral__ResetRelativeRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__reset_relative_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ResetRelativeRequest *
        raftoral__reset_relative_request__unpack
@@ -223,40 +87,11 @@ Raftoral__ResetRelativeRequest *
      protobuf_c_message_unpack (&raftoral__reset_relative_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__reset_relative_request__free_unpacked
-                     (Raftoral__ResetRelativeRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__reset_relative_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__reset_relative_response__init
                      (Raftoral__ResetRelativeResponse         *message)
 {
   static const Raftoral__ResetRelativeResponse init_value = RAFTORAL__RESET_RELATIVE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__reset_relative_response__get_packed_size
-                     (const Raftoral__ResetRelativeResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__reset_relative_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__reset_relative_response__pack
-                     (const Raftoral__ResetRelativeResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__reset_relative_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__reset_relative_response__pack_to_buffer
-                     (const Raftoral__ResetRelativeResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__reset_relative_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ResetRelativeResponse *
        raftoral__reset_relative_response__unpack
@@ -267,15 +102,6 @@ Raftoral__ResetRelativeResponse *
   return (Raftoral__ResetRelativeResponse *)
      protobuf_c_message_unpack (&raftoral__reset_relative_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__reset_relative_response__free_unpacked
-                     (Raftoral__ResetRelativeResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__reset_relative_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__sync_batch_part_request__field_descriptors[5] =
 {

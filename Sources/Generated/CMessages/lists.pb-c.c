@@ -13,26 +13,6 @@ void   raftoral__shard_cursors__init
   static const Raftoral__ShardCursors init_value = RAFTORAL__SHARD_CURSORS__INIT;
   *message = init_value;
 }
-size_t raftoral__shard_cursors__get_packed_size
-                     (const Raftoral__ShardCursors *message)
-{
-  assert(message->base.descriptor == &raftoral__shard_cursors__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__shard_cursors__pack
-                     (const Raftoral__ShardCursors *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__shard_cursors__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__shard_cursors__pack_to_buffer
-                     (const Raftoral__ShardCursors *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__shard_cursors__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__ShardCursors *
        raftoral__shard_cursors__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__ShardCursors *
      protobuf_c_message_unpack (&raftoral__shard_cursors__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__shard_cursors__free_unpacked
-                     (Raftoral__ShardCursors *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__shard_cursors__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__shard_cursor__init
                      (Raftoral__ShardCursor         *message)
 {
   static const Raftoral__ShardCursor init_value = RAFTORAL__SHARD_CURSOR__INIT;
   *message = init_value;
-}
-size_t raftoral__shard_cursor__get_packed_size
-                     (const Raftoral__ShardCursor *message)
-{
-  assert(message->base.descriptor == &raftoral__shard_cursor__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__shard_cursor__pack
-                     (const Raftoral__ShardCursor *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__shard_cursor__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__shard_cursor__pack_to_buffer
-                     (const Raftoral__ShardCursor *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__shard_cursor__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ShardCursor *
        raftoral__shard_cursor__unpack
@@ -88,40 +39,11 @@ Raftoral__ShardCursor *
      protobuf_c_message_unpack (&raftoral__shard_cursor__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__shard_cursor__free_unpacked
-                     (Raftoral__ShardCursor *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__shard_cursor__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_shard_request__init
                      (Raftoral__ListShardRequest         *message)
 {
   static const Raftoral__ListShardRequest init_value = RAFTORAL__LIST_SHARD_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__list_shard_request__get_packed_size
-                     (const Raftoral__ListShardRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__list_shard_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_shard_request__pack
-                     (const Raftoral__ListShardRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_shard_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_shard_request__pack_to_buffer
-                     (const Raftoral__ListShardRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_shard_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListShardRequest *
        raftoral__list_shard_request__unpack
@@ -133,40 +55,11 @@ Raftoral__ListShardRequest *
      protobuf_c_message_unpack (&raftoral__list_shard_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_shard_request__free_unpacked
-                     (Raftoral__ListShardRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_shard_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_shard_response__init
                      (Raftoral__ListShardResponse         *message)
 {
   static const Raftoral__ListShardResponse init_value = RAFTORAL__LIST_SHARD_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__list_shard_response__get_packed_size
-                     (const Raftoral__ListShardResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__list_shard_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_shard_response__pack
-                     (const Raftoral__ListShardResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_shard_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_shard_response__pack_to_buffer
-                     (const Raftoral__ListShardResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_shard_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListShardResponse *
        raftoral__list_shard_response__unpack
@@ -178,40 +71,11 @@ Raftoral__ListShardResponse *
      protobuf_c_message_unpack (&raftoral__list_shard_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_shard_response__free_unpacked
-                     (Raftoral__ListShardResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_shard_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__listed_run__init
                      (Raftoral__ListedRun         *message)
 {
   static const Raftoral__ListedRun init_value = RAFTORAL__LISTED_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__listed_run__get_packed_size
-                     (const Raftoral__ListedRun *message)
-{
-  assert(message->base.descriptor == &raftoral__listed_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__listed_run__pack
-                     (const Raftoral__ListedRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__listed_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__listed_run__pack_to_buffer
-                     (const Raftoral__ListedRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__listed_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListedRun *
        raftoral__listed_run__unpack
@@ -223,40 +87,11 @@ Raftoral__ListedRun *
      protobuf_c_message_unpack (&raftoral__listed_run__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__listed_run__free_unpacked
-                     (Raftoral__ListedRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__listed_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_stuck_children_request__init
                      (Raftoral__GetStuckChildrenRequest         *message)
 {
   static const Raftoral__GetStuckChildrenRequest init_value = RAFTORAL__GET_STUCK_CHILDREN_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_stuck_children_request__get_packed_size
-                     (const Raftoral__GetStuckChildrenRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_stuck_children_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_stuck_children_request__pack
-                     (const Raftoral__GetStuckChildrenRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_stuck_children_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_stuck_children_request__pack_to_buffer
-                     (const Raftoral__GetStuckChildrenRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_stuck_children_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetStuckChildrenRequest *
        raftoral__get_stuck_children_request__unpack
@@ -268,40 +103,11 @@ Raftoral__GetStuckChildrenRequest *
      protobuf_c_message_unpack (&raftoral__get_stuck_children_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_stuck_children_request__free_unpacked
-                     (Raftoral__GetStuckChildrenRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_stuck_children_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_blocked_runs_request__init
                      (Raftoral__GetBlockedRunsRequest         *message)
 {
   static const Raftoral__GetBlockedRunsRequest init_value = RAFTORAL__GET_BLOCKED_RUNS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_blocked_runs_request__get_packed_size
-                     (const Raftoral__GetBlockedRunsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_blocked_runs_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_blocked_runs_request__pack
-                     (const Raftoral__GetBlockedRunsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_blocked_runs_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_blocked_runs_request__pack_to_buffer
-                     (const Raftoral__GetBlockedRunsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_blocked_runs_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetBlockedRunsRequest *
        raftoral__get_blocked_runs_request__unpack
@@ -313,40 +119,11 @@ Raftoral__GetBlockedRunsRequest *
      protobuf_c_message_unpack (&raftoral__get_blocked_runs_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_blocked_runs_request__free_unpacked
-                     (Raftoral__GetBlockedRunsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_blocked_runs_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_blocked_runs_response__init
                      (Raftoral__GetBlockedRunsResponse         *message)
 {
   static const Raftoral__GetBlockedRunsResponse init_value = RAFTORAL__GET_BLOCKED_RUNS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_blocked_runs_response__get_packed_size
-                     (const Raftoral__GetBlockedRunsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_blocked_runs_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_blocked_runs_response__pack
-                     (const Raftoral__GetBlockedRunsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_blocked_runs_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_blocked_runs_response__pack_to_buffer
-                     (const Raftoral__GetBlockedRunsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_blocked_runs_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetBlockedRunsResponse *
        raftoral__get_blocked_runs_response__unpack
@@ -358,40 +135,11 @@ Raftoral__GetBlockedRunsResponse *
      protobuf_c_message_unpack (&raftoral__get_blocked_runs_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_blocked_runs_response__free_unpacked
-                     (Raftoral__GetBlockedRunsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_blocked_runs_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__key_wait__init
                      (Raftoral__KeyWait         *message)
 {
   static const Raftoral__KeyWait init_value = RAFTORAL__KEY_WAIT__INIT;
   *message = init_value;
-}
-size_t raftoral__key_wait__get_packed_size
-                     (const Raftoral__KeyWait *message)
-{
-  assert(message->base.descriptor == &raftoral__key_wait__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__key_wait__pack
-                     (const Raftoral__KeyWait *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__key_wait__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__key_wait__pack_to_buffer
-                     (const Raftoral__KeyWait *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__key_wait__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__KeyWait *
        raftoral__key_wait__unpack
@@ -403,40 +151,11 @@ Raftoral__KeyWait *
      protobuf_c_message_unpack (&raftoral__key_wait__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__key_wait__free_unpacked
-                     (Raftoral__KeyWait *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__key_wait__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__blocked_run__init
                      (Raftoral__BlockedRun         *message)
 {
   static const Raftoral__BlockedRun init_value = RAFTORAL__BLOCKED_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__blocked_run__get_packed_size
-                     (const Raftoral__BlockedRun *message)
-{
-  assert(message->base.descriptor == &raftoral__blocked_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__blocked_run__pack
-                     (const Raftoral__BlockedRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__blocked_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__blocked_run__pack_to_buffer
-                     (const Raftoral__BlockedRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__blocked_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__BlockedRun *
        raftoral__blocked_run__unpack
@@ -447,15 +166,6 @@ Raftoral__BlockedRun *
   return (Raftoral__BlockedRun *)
      protobuf_c_message_unpack (&raftoral__blocked_run__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__blocked_run__free_unpacked
-                     (Raftoral__BlockedRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__blocked_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__shard_cursors__field_descriptors[1] =
 {

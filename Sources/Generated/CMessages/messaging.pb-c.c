@@ -13,26 +13,6 @@ void   raftoral__deliver_messages_request__init
   static const Raftoral__DeliverMessagesRequest init_value = RAFTORAL__DELIVER_MESSAGES_REQUEST__INIT;
   *message = init_value;
 }
-size_t raftoral__deliver_messages_request__get_packed_size
-                     (const Raftoral__DeliverMessagesRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__deliver_messages_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__deliver_messages_request__pack
-                     (const Raftoral__DeliverMessagesRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__deliver_messages_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__deliver_messages_request__pack_to_buffer
-                     (const Raftoral__DeliverMessagesRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__deliver_messages_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__DeliverMessagesRequest *
        raftoral__deliver_messages_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__DeliverMessagesRequest *
      protobuf_c_message_unpack (&raftoral__deliver_messages_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__deliver_messages_request__free_unpacked
-                     (Raftoral__DeliverMessagesRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__deliver_messages_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__deliver_messages_response__init
                      (Raftoral__DeliverMessagesResponse         *message)
 {
   static const Raftoral__DeliverMessagesResponse init_value = RAFTORAL__DELIVER_MESSAGES_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__deliver_messages_response__get_packed_size
-                     (const Raftoral__DeliverMessagesResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__deliver_messages_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__deliver_messages_response__pack
-                     (const Raftoral__DeliverMessagesResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__deliver_messages_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__deliver_messages_response__pack_to_buffer
-                     (const Raftoral__DeliverMessagesResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__deliver_messages_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DeliverMessagesResponse *
        raftoral__deliver_messages_response__unpack
@@ -88,40 +39,11 @@ Raftoral__DeliverMessagesResponse *
      protobuf_c_message_unpack (&raftoral__deliver_messages_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__deliver_messages_response__free_unpacked
-                     (Raftoral__DeliverMessagesResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__deliver_messages_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__confirm_answers_request__init
                      (Raftoral__ConfirmAnswersRequest         *message)
 {
   static const Raftoral__ConfirmAnswersRequest init_value = RAFTORAL__CONFIRM_ANSWERS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__confirm_answers_request__get_packed_size
-                     (const Raftoral__ConfirmAnswersRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__confirm_answers_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__confirm_answers_request__pack
-                     (const Raftoral__ConfirmAnswersRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__confirm_answers_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__confirm_answers_request__pack_to_buffer
-                     (const Raftoral__ConfirmAnswersRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__confirm_answers_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ConfirmAnswersRequest *
        raftoral__confirm_answers_request__unpack
@@ -133,40 +55,11 @@ Raftoral__ConfirmAnswersRequest *
      protobuf_c_message_unpack (&raftoral__confirm_answers_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__confirm_answers_request__free_unpacked
-                     (Raftoral__ConfirmAnswersRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__confirm_answers_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__confirm_answers_response__init
                      (Raftoral__ConfirmAnswersResponse         *message)
 {
   static const Raftoral__ConfirmAnswersResponse init_value = RAFTORAL__CONFIRM_ANSWERS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__confirm_answers_response__get_packed_size
-                     (const Raftoral__ConfirmAnswersResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__confirm_answers_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__confirm_answers_response__pack
-                     (const Raftoral__ConfirmAnswersResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__confirm_answers_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__confirm_answers_response__pack_to_buffer
-                     (const Raftoral__ConfirmAnswersResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__confirm_answers_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ConfirmAnswersResponse *
        raftoral__confirm_answers_response__unpack
@@ -177,15 +70,6 @@ Raftoral__ConfirmAnswersResponse *
   return (Raftoral__ConfirmAnswersResponse *)
      protobuf_c_message_unpack (&raftoral__confirm_answers_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__confirm_answers_response__free_unpacked
-                     (Raftoral__ConfirmAnswersResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__confirm_answers_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__find_last_runs_request__workflows_entry__init
                      (Raftoral__FindLastRunsRequest__WorkflowsEntry         *message)
@@ -199,26 +83,6 @@ void   raftoral__find_last_runs_request__init
   static const Raftoral__FindLastRunsRequest init_value = RAFTORAL__FIND_LAST_RUNS_REQUEST__INIT;
   *message = init_value;
 }
-size_t raftoral__find_last_runs_request__get_packed_size
-                     (const Raftoral__FindLastRunsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__find_last_runs_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__find_last_runs_request__pack
-                     (const Raftoral__FindLastRunsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__find_last_runs_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__find_last_runs_request__pack_to_buffer
-                     (const Raftoral__FindLastRunsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__find_last_runs_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__FindLastRunsRequest *
        raftoral__find_last_runs_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -228,15 +92,6 @@ Raftoral__FindLastRunsRequest *
   return (Raftoral__FindLastRunsRequest *)
      protobuf_c_message_unpack (&raftoral__find_last_runs_request__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__find_last_runs_request__free_unpacked
-                     (Raftoral__FindLastRunsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__find_last_runs_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__find_last_runs_response__last_runs_entry__init
                      (Raftoral__FindLastRunsResponse__LastRunsEntry         *message)
@@ -250,26 +105,6 @@ void   raftoral__find_last_runs_response__init
   static const Raftoral__FindLastRunsResponse init_value = RAFTORAL__FIND_LAST_RUNS_RESPONSE__INIT;
   *message = init_value;
 }
-size_t raftoral__find_last_runs_response__get_packed_size
-                     (const Raftoral__FindLastRunsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__find_last_runs_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__find_last_runs_response__pack
-                     (const Raftoral__FindLastRunsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__find_last_runs_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__find_last_runs_response__pack_to_buffer
-                     (const Raftoral__FindLastRunsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__find_last_runs_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__FindLastRunsResponse *
        raftoral__find_last_runs_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -280,40 +115,11 @@ Raftoral__FindLastRunsResponse *
      protobuf_c_message_unpack (&raftoral__find_last_runs_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__find_last_runs_response__free_unpacked
-                     (Raftoral__FindLastRunsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__find_last_runs_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__find_partners_request__init
                      (Raftoral__FindPartnersRequest         *message)
 {
   static const Raftoral__FindPartnersRequest init_value = RAFTORAL__FIND_PARTNERS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__find_partners_request__get_packed_size
-                     (const Raftoral__FindPartnersRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__find_partners_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__find_partners_request__pack
-                     (const Raftoral__FindPartnersRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__find_partners_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__find_partners_request__pack_to_buffer
-                     (const Raftoral__FindPartnersRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__find_partners_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FindPartnersRequest *
        raftoral__find_partners_request__unpack
@@ -325,40 +131,11 @@ Raftoral__FindPartnersRequest *
      protobuf_c_message_unpack (&raftoral__find_partners_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__find_partners_request__free_unpacked
-                     (Raftoral__FindPartnersRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__find_partners_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__find_partners_response__init
                      (Raftoral__FindPartnersResponse         *message)
 {
   static const Raftoral__FindPartnersResponse init_value = RAFTORAL__FIND_PARTNERS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__find_partners_response__get_packed_size
-                     (const Raftoral__FindPartnersResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__find_partners_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__find_partners_response__pack
-                     (const Raftoral__FindPartnersResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__find_partners_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__find_partners_response__pack_to_buffer
-                     (const Raftoral__FindPartnersResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__find_partners_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FindPartnersResponse *
        raftoral__find_partners_response__unpack
@@ -370,40 +147,11 @@ Raftoral__FindPartnersResponse *
      protobuf_c_message_unpack (&raftoral__find_partners_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__find_partners_response__free_unpacked
-                     (Raftoral__FindPartnersResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__find_partners_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__find_object_ids_request__init
                      (Raftoral__FindObjectIDsRequest         *message)
 {
   static const Raftoral__FindObjectIDsRequest init_value = RAFTORAL__FIND_OBJECT_IDS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__find_object_ids_request__get_packed_size
-                     (const Raftoral__FindObjectIDsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__find_object_ids_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__find_object_ids_request__pack
-                     (const Raftoral__FindObjectIDsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__find_object_ids_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__find_object_ids_request__pack_to_buffer
-                     (const Raftoral__FindObjectIDsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__find_object_ids_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FindObjectIDsRequest *
        raftoral__find_object_ids_request__unpack
@@ -415,40 +163,11 @@ Raftoral__FindObjectIDsRequest *
      protobuf_c_message_unpack (&raftoral__find_object_ids_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__find_object_ids_request__free_unpacked
-                     (Raftoral__FindObjectIDsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__find_object_ids_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__find_object_ids_response__init
                      (Raftoral__FindObjectIDsResponse         *message)
 {
   static const Raftoral__FindObjectIDsResponse init_value = RAFTORAL__FIND_OBJECT_IDS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__find_object_ids_response__get_packed_size
-                     (const Raftoral__FindObjectIDsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__find_object_ids_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__find_object_ids_response__pack
-                     (const Raftoral__FindObjectIDsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__find_object_ids_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__find_object_ids_response__pack_to_buffer
-                     (const Raftoral__FindObjectIDsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__find_object_ids_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FindObjectIDsResponse *
        raftoral__find_object_ids_response__unpack
@@ -459,15 +178,6 @@ Raftoral__FindObjectIDsResponse *
   return (Raftoral__FindObjectIDsResponse *)
      protobuf_c_message_unpack (&raftoral__find_object_ids_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__find_object_ids_response__free_unpacked
-                     (Raftoral__FindObjectIDsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__find_object_ids_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__deliver_messages_request__field_descriptors[3] =
 {

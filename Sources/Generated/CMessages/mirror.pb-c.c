@@ -13,26 +13,6 @@ void   raftoral__run_delta__init
   static const Raftoral__RunDelta init_value = RAFTORAL__RUN_DELTA__INIT;
   *message = init_value;
 }
-size_t raftoral__run_delta__get_packed_size
-                     (const Raftoral__RunDelta *message)
-{
-  assert(message->base.descriptor == &raftoral__run_delta__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__run_delta__pack
-                     (const Raftoral__RunDelta *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__run_delta__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__run_delta__pack_to_buffer
-                     (const Raftoral__RunDelta *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__run_delta__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__RunDelta *
        raftoral__run_delta__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__RunDelta *
      protobuf_c_message_unpack (&raftoral__run_delta__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__run_delta__free_unpacked
-                     (Raftoral__RunDelta *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__run_delta__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__run_beginning__init
                      (Raftoral__RunBeginning         *message)
 {
   static const Raftoral__RunBeginning init_value = RAFTORAL__RUN_BEGINNING__INIT;
   *message = init_value;
-}
-size_t raftoral__run_beginning__get_packed_size
-                     (const Raftoral__RunBeginning *message)
-{
-  assert(message->base.descriptor == &raftoral__run_beginning__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__run_beginning__pack
-                     (const Raftoral__RunBeginning *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__run_beginning__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__run_beginning__pack_to_buffer
-                     (const Raftoral__RunBeginning *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__run_beginning__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RunBeginning *
        raftoral__run_beginning__unpack
@@ -88,40 +39,11 @@ Raftoral__RunBeginning *
      protobuf_c_message_unpack (&raftoral__run_beginning__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__run_beginning__free_unpacked
-                     (Raftoral__RunBeginning *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__run_beginning__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__mirrored_origin__init
                      (Raftoral__MirroredOrigin         *message)
 {
   static const Raftoral__MirroredOrigin init_value = RAFTORAL__MIRRORED_ORIGIN__INIT;
   *message = init_value;
-}
-size_t raftoral__mirrored_origin__get_packed_size
-                     (const Raftoral__MirroredOrigin *message)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_origin__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__mirrored_origin__pack
-                     (const Raftoral__MirroredOrigin *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_origin__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__mirrored_origin__pack_to_buffer
-                     (const Raftoral__MirroredOrigin *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_origin__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MirroredOrigin *
        raftoral__mirrored_origin__unpack
@@ -133,40 +55,11 @@ Raftoral__MirroredOrigin *
      protobuf_c_message_unpack (&raftoral__mirrored_origin__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__mirrored_origin__free_unpacked
-                     (Raftoral__MirroredOrigin *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__mirrored_origin__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__run_head__init
                      (Raftoral__RunHead         *message)
 {
   static const Raftoral__RunHead init_value = RAFTORAL__RUN_HEAD__INIT;
   *message = init_value;
-}
-size_t raftoral__run_head__get_packed_size
-                     (const Raftoral__RunHead *message)
-{
-  assert(message->base.descriptor == &raftoral__run_head__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__run_head__pack
-                     (const Raftoral__RunHead *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__run_head__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__run_head__pack_to_buffer
-                     (const Raftoral__RunHead *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__run_head__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RunHead *
        raftoral__run_head__unpack
@@ -178,40 +71,11 @@ Raftoral__RunHead *
      protobuf_c_message_unpack (&raftoral__run_head__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__run_head__free_unpacked
-                     (Raftoral__RunHead *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__run_head__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__mirrored_record__init
                      (Raftoral__MirroredRecord         *message)
 {
   static const Raftoral__MirroredRecord init_value = RAFTORAL__MIRRORED_RECORD__INIT;
   *message = init_value;
-}
-size_t raftoral__mirrored_record__get_packed_size
-                     (const Raftoral__MirroredRecord *message)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_record__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__mirrored_record__pack
-                     (const Raftoral__MirroredRecord *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_record__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__mirrored_record__pack_to_buffer
-                     (const Raftoral__MirroredRecord *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_record__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MirroredRecord *
        raftoral__mirrored_record__unpack
@@ -223,40 +87,11 @@ Raftoral__MirroredRecord *
      protobuf_c_message_unpack (&raftoral__mirrored_record__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__mirrored_record__free_unpacked
-                     (Raftoral__MirroredRecord *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__mirrored_record__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__mirrored_message__init
                      (Raftoral__MirroredMessage         *message)
 {
   static const Raftoral__MirroredMessage init_value = RAFTORAL__MIRRORED_MESSAGE__INIT;
   *message = init_value;
-}
-size_t raftoral__mirrored_message__get_packed_size
-                     (const Raftoral__MirroredMessage *message)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_message__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__mirrored_message__pack
-                     (const Raftoral__MirroredMessage *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_message__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__mirrored_message__pack_to_buffer
-                     (const Raftoral__MirroredMessage *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_message__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MirroredMessage *
        raftoral__mirrored_message__unpack
@@ -268,40 +103,11 @@ Raftoral__MirroredMessage *
      protobuf_c_message_unpack (&raftoral__mirrored_message__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__mirrored_message__free_unpacked
-                     (Raftoral__MirroredMessage *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__mirrored_message__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__mirrored_update__init
                      (Raftoral__MirroredUpdate         *message)
 {
   static const Raftoral__MirroredUpdate init_value = RAFTORAL__MIRRORED_UPDATE__INIT;
   *message = init_value;
-}
-size_t raftoral__mirrored_update__get_packed_size
-                     (const Raftoral__MirroredUpdate *message)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_update__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__mirrored_update__pack
-                     (const Raftoral__MirroredUpdate *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_update__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__mirrored_update__pack_to_buffer
-                     (const Raftoral__MirroredUpdate *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_update__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MirroredUpdate *
        raftoral__mirrored_update__unpack
@@ -313,40 +119,11 @@ Raftoral__MirroredUpdate *
      protobuf_c_message_unpack (&raftoral__mirrored_update__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__mirrored_update__free_unpacked
-                     (Raftoral__MirroredUpdate *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__mirrored_update__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__mirrored_pause__init
                      (Raftoral__MirroredPause         *message)
 {
   static const Raftoral__MirroredPause init_value = RAFTORAL__MIRRORED_PAUSE__INIT;
   *message = init_value;
-}
-size_t raftoral__mirrored_pause__get_packed_size
-                     (const Raftoral__MirroredPause *message)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_pause__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__mirrored_pause__pack
-                     (const Raftoral__MirroredPause *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_pause__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__mirrored_pause__pack_to_buffer
-                     (const Raftoral__MirroredPause *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_pause__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MirroredPause *
        raftoral__mirrored_pause__unpack
@@ -358,40 +135,11 @@ Raftoral__MirroredPause *
      protobuf_c_message_unpack (&raftoral__mirrored_pause__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__mirrored_pause__free_unpacked
-                     (Raftoral__MirroredPause *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__mirrored_pause__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__mirrored_step__init
                      (Raftoral__MirroredStep         *message)
 {
   static const Raftoral__MirroredStep init_value = RAFTORAL__MIRRORED_STEP__INIT;
   *message = init_value;
-}
-size_t raftoral__mirrored_step__get_packed_size
-                     (const Raftoral__MirroredStep *message)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_step__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__mirrored_step__pack
-                     (const Raftoral__MirroredStep *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_step__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__mirrored_step__pack_to_buffer
-                     (const Raftoral__MirroredStep *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_step__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MirroredStep *
        raftoral__mirrored_step__unpack
@@ -403,40 +151,11 @@ Raftoral__MirroredStep *
      protobuf_c_message_unpack (&raftoral__mirrored_step__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__mirrored_step__free_unpacked
-                     (Raftoral__MirroredStep *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__mirrored_step__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__mirrored_limits__init
                      (Raftoral__MirroredLimits         *message)
 {
   static const Raftoral__MirroredLimits init_value = RAFTORAL__MIRRORED_LIMITS__INIT;
   *message = init_value;
-}
-size_t raftoral__mirrored_limits__get_packed_size
-                     (const Raftoral__MirroredLimits *message)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_limits__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__mirrored_limits__pack
-                     (const Raftoral__MirroredLimits *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_limits__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__mirrored_limits__pack_to_buffer
-                     (const Raftoral__MirroredLimits *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__mirrored_limits__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MirroredLimits *
        raftoral__mirrored_limits__unpack
@@ -448,40 +167,11 @@ Raftoral__MirroredLimits *
      protobuf_c_message_unpack (&raftoral__mirrored_limits__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__mirrored_limits__free_unpacked
-                     (Raftoral__MirroredLimits *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__mirrored_limits__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__proposal_outcome__init
                      (Raftoral__ProposalOutcome         *message)
 {
   static const Raftoral__ProposalOutcome init_value = RAFTORAL__PROPOSAL_OUTCOME__INIT;
   *message = init_value;
-}
-size_t raftoral__proposal_outcome__get_packed_size
-                     (const Raftoral__ProposalOutcome *message)
-{
-  assert(message->base.descriptor == &raftoral__proposal_outcome__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__proposal_outcome__pack
-                     (const Raftoral__ProposalOutcome *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__proposal_outcome__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__proposal_outcome__pack_to_buffer
-                     (const Raftoral__ProposalOutcome *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__proposal_outcome__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ProposalOutcome *
        raftoral__proposal_outcome__unpack
@@ -492,15 +182,6 @@ Raftoral__ProposalOutcome *
   return (Raftoral__ProposalOutcome *)
      protobuf_c_message_unpack (&raftoral__proposal_outcome__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__proposal_outcome__free_unpacked
-                     (Raftoral__ProposalOutcome *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__proposal_outcome__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__run_delta__field_descriptors[13] =
 {

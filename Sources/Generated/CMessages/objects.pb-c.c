@@ -13,26 +13,6 @@ void   raftoral__read_object_request__init
   static const Raftoral__ReadObjectRequest init_value = RAFTORAL__READ_OBJECT_REQUEST__INIT;
   *message = init_value;
 }
-size_t raftoral__read_object_request__get_packed_size
-                     (const Raftoral__ReadObjectRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__read_object_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__read_object_request__pack
-                     (const Raftoral__ReadObjectRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__read_object_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__read_object_request__pack_to_buffer
-                     (const Raftoral__ReadObjectRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__read_object_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__ReadObjectRequest *
        raftoral__read_object_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__ReadObjectRequest *
      protobuf_c_message_unpack (&raftoral__read_object_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__read_object_request__free_unpacked
-                     (Raftoral__ReadObjectRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__read_object_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__read_object_response__init
                      (Raftoral__ReadObjectResponse         *message)
 {
   static const Raftoral__ReadObjectResponse init_value = RAFTORAL__READ_OBJECT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__read_object_response__get_packed_size
-                     (const Raftoral__ReadObjectResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__read_object_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__read_object_response__pack
-                     (const Raftoral__ReadObjectResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__read_object_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__read_object_response__pack_to_buffer
-                     (const Raftoral__ReadObjectResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__read_object_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReadObjectResponse *
        raftoral__read_object_response__unpack
@@ -87,15 +38,6 @@ Raftoral__ReadObjectResponse *
   return (Raftoral__ReadObjectResponse *)
      protobuf_c_message_unpack (&raftoral__read_object_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__read_object_response__free_unpacked
-                     (Raftoral__ReadObjectResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__read_object_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__object_value__metadata_entry__init
                      (Raftoral__ObjectValue__MetadataEntry         *message)
@@ -109,26 +51,6 @@ void   raftoral__object_value__init
   static const Raftoral__ObjectValue init_value = RAFTORAL__OBJECT_VALUE__INIT;
   *message = init_value;
 }
-size_t raftoral__object_value__get_packed_size
-                     (const Raftoral__ObjectValue *message)
-{
-  assert(message->base.descriptor == &raftoral__object_value__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__object_value__pack
-                     (const Raftoral__ObjectValue *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__object_value__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__object_value__pack_to_buffer
-                     (const Raftoral__ObjectValue *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__object_value__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__ObjectValue *
        raftoral__object_value__unpack
                      (ProtobufCAllocator  *allocator,
@@ -139,40 +61,11 @@ Raftoral__ObjectValue *
      protobuf_c_message_unpack (&raftoral__object_value__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__object_value__free_unpacked
-                     (Raftoral__ObjectValue *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__object_value__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__describe_object_request__init
                      (Raftoral__DescribeObjectRequest         *message)
 {
   static const Raftoral__DescribeObjectRequest init_value = RAFTORAL__DESCRIBE_OBJECT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__describe_object_request__get_packed_size
-                     (const Raftoral__DescribeObjectRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__describe_object_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__describe_object_request__pack
-                     (const Raftoral__DescribeObjectRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__describe_object_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__describe_object_request__pack_to_buffer
-                     (const Raftoral__DescribeObjectRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__describe_object_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DescribeObjectRequest *
        raftoral__describe_object_request__unpack
@@ -184,40 +77,11 @@ Raftoral__DescribeObjectRequest *
      protobuf_c_message_unpack (&raftoral__describe_object_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__describe_object_request__free_unpacked
-                     (Raftoral__DescribeObjectRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__describe_object_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__describe_object_response__init
                      (Raftoral__DescribeObjectResponse         *message)
 {
   static const Raftoral__DescribeObjectResponse init_value = RAFTORAL__DESCRIBE_OBJECT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__describe_object_response__get_packed_size
-                     (const Raftoral__DescribeObjectResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__describe_object_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__describe_object_response__pack
-                     (const Raftoral__DescribeObjectResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__describe_object_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__describe_object_response__pack_to_buffer
-                     (const Raftoral__DescribeObjectResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__describe_object_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DescribeObjectResponse *
        raftoral__describe_object_response__unpack
@@ -229,40 +93,11 @@ Raftoral__DescribeObjectResponse *
      protobuf_c_message_unpack (&raftoral__describe_object_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__describe_object_response__free_unpacked
-                     (Raftoral__DescribeObjectResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__describe_object_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__open_call__init
                      (Raftoral__OpenCall         *message)
 {
   static const Raftoral__OpenCall init_value = RAFTORAL__OPEN_CALL__INIT;
   *message = init_value;
-}
-size_t raftoral__open_call__get_packed_size
-                     (const Raftoral__OpenCall *message)
-{
-  assert(message->base.descriptor == &raftoral__open_call__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__open_call__pack
-                     (const Raftoral__OpenCall *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__open_call__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__open_call__pack_to_buffer
-                     (const Raftoral__OpenCall *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__open_call__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__OpenCall *
        raftoral__open_call__unpack
@@ -274,40 +109,11 @@ Raftoral__OpenCall *
      protobuf_c_message_unpack (&raftoral__open_call__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__open_call__free_unpacked
-                     (Raftoral__OpenCall *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__open_call__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_objects_request__init
                      (Raftoral__ListObjectsRequest         *message)
 {
   static const Raftoral__ListObjectsRequest init_value = RAFTORAL__LIST_OBJECTS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__list_objects_request__get_packed_size
-                     (const Raftoral__ListObjectsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__list_objects_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_objects_request__pack
-                     (const Raftoral__ListObjectsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_objects_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_objects_request__pack_to_buffer
-                     (const Raftoral__ListObjectsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_objects_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListObjectsRequest *
        raftoral__list_objects_request__unpack
@@ -319,40 +125,11 @@ Raftoral__ListObjectsRequest *
      protobuf_c_message_unpack (&raftoral__list_objects_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_objects_request__free_unpacked
-                     (Raftoral__ListObjectsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_objects_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_objects_response__init
                      (Raftoral__ListObjectsResponse         *message)
 {
   static const Raftoral__ListObjectsResponse init_value = RAFTORAL__LIST_OBJECTS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__list_objects_response__get_packed_size
-                     (const Raftoral__ListObjectsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__list_objects_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_objects_response__pack
-                     (const Raftoral__ListObjectsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_objects_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_objects_response__pack_to_buffer
-                     (const Raftoral__ListObjectsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_objects_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListObjectsResponse *
        raftoral__list_objects_response__unpack
@@ -364,40 +141,11 @@ Raftoral__ListObjectsResponse *
      protobuf_c_message_unpack (&raftoral__list_objects_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_objects_response__free_unpacked
-                     (Raftoral__ListObjectsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_objects_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__listed_object__init
                      (Raftoral__ListedObject         *message)
 {
   static const Raftoral__ListedObject init_value = RAFTORAL__LISTED_OBJECT__INIT;
   *message = init_value;
-}
-size_t raftoral__listed_object__get_packed_size
-                     (const Raftoral__ListedObject *message)
-{
-  assert(message->base.descriptor == &raftoral__listed_object__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__listed_object__pack
-                     (const Raftoral__ListedObject *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__listed_object__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__listed_object__pack_to_buffer
-                     (const Raftoral__ListedObject *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__listed_object__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListedObject *
        raftoral__listed_object__unpack
@@ -409,40 +157,11 @@ Raftoral__ListedObject *
      protobuf_c_message_unpack (&raftoral__listed_object__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__listed_object__free_unpacked
-                     (Raftoral__ListedObject *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__listed_object__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__delete_object_request__init
                      (Raftoral__DeleteObjectRequest         *message)
 {
   static const Raftoral__DeleteObjectRequest init_value = RAFTORAL__DELETE_OBJECT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__delete_object_request__get_packed_size
-                     (const Raftoral__DeleteObjectRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__delete_object_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__delete_object_request__pack
-                     (const Raftoral__DeleteObjectRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__delete_object_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__delete_object_request__pack_to_buffer
-                     (const Raftoral__DeleteObjectRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__delete_object_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DeleteObjectRequest *
        raftoral__delete_object_request__unpack
@@ -454,40 +173,11 @@ Raftoral__DeleteObjectRequest *
      protobuf_c_message_unpack (&raftoral__delete_object_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__delete_object_request__free_unpacked
-                     (Raftoral__DeleteObjectRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__delete_object_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__delete_object_response__init
                      (Raftoral__DeleteObjectResponse         *message)
 {
   static const Raftoral__DeleteObjectResponse init_value = RAFTORAL__DELETE_OBJECT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__delete_object_response__get_packed_size
-                     (const Raftoral__DeleteObjectResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__delete_object_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__delete_object_response__pack
-                     (const Raftoral__DeleteObjectResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__delete_object_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__delete_object_response__pack_to_buffer
-                     (const Raftoral__DeleteObjectResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__delete_object_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DeleteObjectResponse *
        raftoral__delete_object_response__unpack
@@ -499,40 +189,11 @@ Raftoral__DeleteObjectResponse *
      protobuf_c_message_unpack (&raftoral__delete_object_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__delete_object_response__free_unpacked
-                     (Raftoral__DeleteObjectResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__delete_object_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__preview_correction_request__init
                      (Raftoral__PreviewCorrectionRequest         *message)
 {
   static const Raftoral__PreviewCorrectionRequest init_value = RAFTORAL__PREVIEW_CORRECTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__preview_correction_request__get_packed_size
-                     (const Raftoral__PreviewCorrectionRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__preview_correction_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__preview_correction_request__pack
-                     (const Raftoral__PreviewCorrectionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__preview_correction_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__preview_correction_request__pack_to_buffer
-                     (const Raftoral__PreviewCorrectionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__preview_correction_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PreviewCorrectionRequest *
        raftoral__preview_correction_request__unpack
@@ -544,40 +205,11 @@ Raftoral__PreviewCorrectionRequest *
      protobuf_c_message_unpack (&raftoral__preview_correction_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__preview_correction_request__free_unpacked
-                     (Raftoral__PreviewCorrectionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__preview_correction_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__preview_correction_response__init
                      (Raftoral__PreviewCorrectionResponse         *message)
 {
   static const Raftoral__PreviewCorrectionResponse init_value = RAFTORAL__PREVIEW_CORRECTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__preview_correction_response__get_packed_size
-                     (const Raftoral__PreviewCorrectionResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__preview_correction_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__preview_correction_response__pack
-                     (const Raftoral__PreviewCorrectionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__preview_correction_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__preview_correction_response__pack_to_buffer
-                     (const Raftoral__PreviewCorrectionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__preview_correction_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PreviewCorrectionResponse *
        raftoral__preview_correction_response__unpack
@@ -589,40 +221,11 @@ Raftoral__PreviewCorrectionResponse *
      protobuf_c_message_unpack (&raftoral__preview_correction_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__preview_correction_response__free_unpacked
-                     (Raftoral__PreviewCorrectionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__preview_correction_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state_change__init
                      (Raftoral__StateChange         *message)
 {
   static const Raftoral__StateChange init_value = RAFTORAL__STATE_CHANGE__INIT;
   *message = init_value;
-}
-size_t raftoral__state_change__get_packed_size
-                     (const Raftoral__StateChange *message)
-{
-  assert(message->base.descriptor == &raftoral__state_change__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state_change__pack
-                     (const Raftoral__StateChange *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state_change__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state_change__pack_to_buffer
-                     (const Raftoral__StateChange *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state_change__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StateChange *
        raftoral__state_change__unpack
@@ -634,40 +237,11 @@ Raftoral__StateChange *
      protobuf_c_message_unpack (&raftoral__state_change__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state_change__free_unpacked
-                     (Raftoral__StateChange *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state_change__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__correct_object_request__init
                      (Raftoral__CorrectObjectRequest         *message)
 {
   static const Raftoral__CorrectObjectRequest init_value = RAFTORAL__CORRECT_OBJECT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__correct_object_request__get_packed_size
-                     (const Raftoral__CorrectObjectRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__correct_object_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__correct_object_request__pack
-                     (const Raftoral__CorrectObjectRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__correct_object_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__correct_object_request__pack_to_buffer
-                     (const Raftoral__CorrectObjectRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__correct_object_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CorrectObjectRequest *
        raftoral__correct_object_request__unpack
@@ -679,40 +253,11 @@ Raftoral__CorrectObjectRequest *
      protobuf_c_message_unpack (&raftoral__correct_object_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__correct_object_request__free_unpacked
-                     (Raftoral__CorrectObjectRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__correct_object_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__correct_object_response__init
                      (Raftoral__CorrectObjectResponse         *message)
 {
   static const Raftoral__CorrectObjectResponse init_value = RAFTORAL__CORRECT_OBJECT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__correct_object_response__get_packed_size
-                     (const Raftoral__CorrectObjectResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__correct_object_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__correct_object_response__pack
-                     (const Raftoral__CorrectObjectResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__correct_object_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__correct_object_response__pack_to_buffer
-                     (const Raftoral__CorrectObjectResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__correct_object_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CorrectObjectResponse *
        raftoral__correct_object_response__unpack
@@ -723,15 +268,6 @@ Raftoral__CorrectObjectResponse *
   return (Raftoral__CorrectObjectResponse *)
      protobuf_c_message_unpack (&raftoral__correct_object_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__correct_object_response__free_unpacked
-                     (Raftoral__CorrectObjectResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__correct_object_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__read_object_request__field_descriptors[3] =
 {

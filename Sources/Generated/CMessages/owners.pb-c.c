@@ -13,26 +13,6 @@ void   raftoral__session_key__init
   static const Raftoral__SessionKey init_value = RAFTORAL__SESSION_KEY__INIT;
   *message = init_value;
 }
-size_t raftoral__session_key__get_packed_size
-                     (const Raftoral__SessionKey *message)
-{
-  assert(message->base.descriptor == &raftoral__session_key__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__session_key__pack
-                     (const Raftoral__SessionKey *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__session_key__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__session_key__pack_to_buffer
-                     (const Raftoral__SessionKey *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__session_key__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__SessionKey *
        raftoral__session_key__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__SessionKey *
      protobuf_c_message_unpack (&raftoral__session_key__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__session_key__free_unpacked
-                     (Raftoral__SessionKey *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__session_key__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__workflow_code__init
                      (Raftoral__WorkflowCode         *message)
 {
   static const Raftoral__WorkflowCode init_value = RAFTORAL__WORKFLOW_CODE__INIT;
   *message = init_value;
-}
-size_t raftoral__workflow_code__get_packed_size
-                     (const Raftoral__WorkflowCode *message)
-{
-  assert(message->base.descriptor == &raftoral__workflow_code__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__workflow_code__pack
-                     (const Raftoral__WorkflowCode *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__workflow_code__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__workflow_code__pack_to_buffer
-                     (const Raftoral__WorkflowCode *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__workflow_code__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__WorkflowCode *
        raftoral__workflow_code__unpack
@@ -88,40 +39,11 @@ Raftoral__WorkflowCode *
      protobuf_c_message_unpack (&raftoral__workflow_code__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__workflow_code__free_unpacked
-                     (Raftoral__WorkflowCode *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__workflow_code__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__open_session_request__init
                      (Raftoral__OpenSessionRequest         *message)
 {
   static const Raftoral__OpenSessionRequest init_value = RAFTORAL__OPEN_SESSION_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__open_session_request__get_packed_size
-                     (const Raftoral__OpenSessionRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__open_session_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__open_session_request__pack
-                     (const Raftoral__OpenSessionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__open_session_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__open_session_request__pack_to_buffer
-                     (const Raftoral__OpenSessionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__open_session_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__OpenSessionRequest *
        raftoral__open_session_request__unpack
@@ -133,40 +55,11 @@ Raftoral__OpenSessionRequest *
      protobuf_c_message_unpack (&raftoral__open_session_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__open_session_request__free_unpacked
-                     (Raftoral__OpenSessionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__open_session_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__open_session_response__init
                      (Raftoral__OpenSessionResponse         *message)
 {
   static const Raftoral__OpenSessionResponse init_value = RAFTORAL__OPEN_SESSION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__open_session_response__get_packed_size
-                     (const Raftoral__OpenSessionResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__open_session_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__open_session_response__pack
-                     (const Raftoral__OpenSessionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__open_session_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__open_session_response__pack_to_buffer
-                     (const Raftoral__OpenSessionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__open_session_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__OpenSessionResponse *
        raftoral__open_session_response__unpack
@@ -178,40 +71,11 @@ Raftoral__OpenSessionResponse *
      protobuf_c_message_unpack (&raftoral__open_session_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__open_session_response__free_unpacked
-                     (Raftoral__OpenSessionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__open_session_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__exchange_runs_request__init
                      (Raftoral__ExchangeRunsRequest         *message)
 {
   static const Raftoral__ExchangeRunsRequest init_value = RAFTORAL__EXCHANGE_RUNS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__exchange_runs_request__get_packed_size
-                     (const Raftoral__ExchangeRunsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__exchange_runs_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__exchange_runs_request__pack
-                     (const Raftoral__ExchangeRunsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__exchange_runs_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__exchange_runs_request__pack_to_buffer
-                     (const Raftoral__ExchangeRunsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__exchange_runs_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ExchangeRunsRequest *
        raftoral__exchange_runs_request__unpack
@@ -223,40 +87,11 @@ Raftoral__ExchangeRunsRequest *
      protobuf_c_message_unpack (&raftoral__exchange_runs_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__exchange_runs_request__free_unpacked
-                     (Raftoral__ExchangeRunsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__exchange_runs_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__numbered_command__init
                      (Raftoral__NumberedCommand         *message)
 {
   static const Raftoral__NumberedCommand init_value = RAFTORAL__NUMBERED_COMMAND__INIT;
   *message = init_value;
-}
-size_t raftoral__numbered_command__get_packed_size
-                     (const Raftoral__NumberedCommand *message)
-{
-  assert(message->base.descriptor == &raftoral__numbered_command__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__numbered_command__pack
-                     (const Raftoral__NumberedCommand *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__numbered_command__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__numbered_command__pack_to_buffer
-                     (const Raftoral__NumberedCommand *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__numbered_command__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__NumberedCommand *
        raftoral__numbered_command__unpack
@@ -268,40 +103,11 @@ Raftoral__NumberedCommand *
      protobuf_c_message_unpack (&raftoral__numbered_command__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__numbered_command__free_unpacked
-                     (Raftoral__NumberedCommand *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__numbered_command__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__run_release__init
                      (Raftoral__RunRelease         *message)
 {
   static const Raftoral__RunRelease init_value = RAFTORAL__RUN_RELEASE__INIT;
   *message = init_value;
-}
-size_t raftoral__run_release__get_packed_size
-                     (const Raftoral__RunRelease *message)
-{
-  assert(message->base.descriptor == &raftoral__run_release__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__run_release__pack
-                     (const Raftoral__RunRelease *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__run_release__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__run_release__pack_to_buffer
-                     (const Raftoral__RunRelease *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__run_release__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RunRelease *
        raftoral__run_release__unpack
@@ -313,40 +119,11 @@ Raftoral__RunRelease *
      protobuf_c_message_unpack (&raftoral__run_release__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__run_release__free_unpacked
-                     (Raftoral__RunRelease *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__run_release__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__trouble_report__init
                      (Raftoral__TroubleReport         *message)
 {
   static const Raftoral__TroubleReport init_value = RAFTORAL__TROUBLE_REPORT__INIT;
   *message = init_value;
-}
-size_t raftoral__trouble_report__get_packed_size
-                     (const Raftoral__TroubleReport *message)
-{
-  assert(message->base.descriptor == &raftoral__trouble_report__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__trouble_report__pack
-                     (const Raftoral__TroubleReport *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__trouble_report__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__trouble_report__pack_to_buffer
-                     (const Raftoral__TroubleReport *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__trouble_report__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__TroubleReport *
        raftoral__trouble_report__unpack
@@ -358,40 +135,11 @@ Raftoral__TroubleReport *
      protobuf_c_message_unpack (&raftoral__trouble_report__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__trouble_report__free_unpacked
-                     (Raftoral__TroubleReport *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__trouble_report__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__exchange_runs_response__init
                      (Raftoral__ExchangeRunsResponse         *message)
 {
   static const Raftoral__ExchangeRunsResponse init_value = RAFTORAL__EXCHANGE_RUNS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__exchange_runs_response__get_packed_size
-                     (const Raftoral__ExchangeRunsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__exchange_runs_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__exchange_runs_response__pack
-                     (const Raftoral__ExchangeRunsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__exchange_runs_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__exchange_runs_response__pack_to_buffer
-                     (const Raftoral__ExchangeRunsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__exchange_runs_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ExchangeRunsResponse *
        raftoral__exchange_runs_response__unpack
@@ -403,40 +151,11 @@ Raftoral__ExchangeRunsResponse *
      protobuf_c_message_unpack (&raftoral__exchange_runs_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__exchange_runs_response__free_unpacked
-                     (Raftoral__ExchangeRunsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__exchange_runs_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__close_session_request__init
                      (Raftoral__CloseSessionRequest         *message)
 {
   static const Raftoral__CloseSessionRequest init_value = RAFTORAL__CLOSE_SESSION_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__close_session_request__get_packed_size
-                     (const Raftoral__CloseSessionRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__close_session_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__close_session_request__pack
-                     (const Raftoral__CloseSessionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__close_session_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__close_session_request__pack_to_buffer
-                     (const Raftoral__CloseSessionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__close_session_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CloseSessionRequest *
        raftoral__close_session_request__unpack
@@ -448,40 +167,11 @@ Raftoral__CloseSessionRequest *
      protobuf_c_message_unpack (&raftoral__close_session_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__close_session_request__free_unpacked
-                     (Raftoral__CloseSessionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__close_session_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__close_session_response__init
                      (Raftoral__CloseSessionResponse         *message)
 {
   static const Raftoral__CloseSessionResponse init_value = RAFTORAL__CLOSE_SESSION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__close_session_response__get_packed_size
-                     (const Raftoral__CloseSessionResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__close_session_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__close_session_response__pack
-                     (const Raftoral__CloseSessionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__close_session_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__close_session_response__pack_to_buffer
-                     (const Raftoral__CloseSessionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__close_session_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CloseSessionResponse *
        raftoral__close_session_response__unpack
@@ -492,15 +182,6 @@ Raftoral__CloseSessionResponse *
   return (Raftoral__CloseSessionResponse *)
      protobuf_c_message_unpack (&raftoral__close_session_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__close_session_response__free_unpacked
-                     (Raftoral__CloseSessionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__close_session_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__session_key__field_descriptors[2] =
 {

@@ -13,26 +13,6 @@ void   raftoral__peer__entry__init
   static const Raftoral__Peer__Entry init_value = RAFTORAL__PEER__ENTRY__INIT;
   *message = init_value;
 }
-size_t raftoral__peer__entry__get_packed_size
-                     (const Raftoral__Peer__Entry *message)
-{
-  assert(message->base.descriptor == &raftoral__peer__entry__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__peer__entry__pack
-                     (const Raftoral__Peer__Entry *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__peer__entry__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__peer__entry__pack_to_buffer
-                     (const Raftoral__Peer__Entry *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__peer__entry__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Peer__Entry *
        raftoral__peer__entry__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__Peer__Entry *
      protobuf_c_message_unpack (&raftoral__peer__entry__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__peer__entry__free_unpacked
-                     (Raftoral__Peer__Entry *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__peer__entry__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__peer__conf_state__init
                      (Raftoral__Peer__ConfState         *message)
 {
   static const Raftoral__Peer__ConfState init_value = RAFTORAL__PEER__CONF_STATE__INIT;
   *message = init_value;
-}
-size_t raftoral__peer__conf_state__get_packed_size
-                     (const Raftoral__Peer__ConfState *message)
-{
-  assert(message->base.descriptor == &raftoral__peer__conf_state__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__peer__conf_state__pack
-                     (const Raftoral__Peer__ConfState *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__peer__conf_state__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__peer__conf_state__pack_to_buffer
-                     (const Raftoral__Peer__ConfState *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__peer__conf_state__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Peer__ConfState *
        raftoral__peer__conf_state__unpack
@@ -88,40 +39,11 @@ Raftoral__Peer__ConfState *
      protobuf_c_message_unpack (&raftoral__peer__conf_state__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__peer__conf_state__free_unpacked
-                     (Raftoral__Peer__ConfState *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__peer__conf_state__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__peer__snapshot_metadata__init
                      (Raftoral__Peer__SnapshotMetadata         *message)
 {
   static const Raftoral__Peer__SnapshotMetadata init_value = RAFTORAL__PEER__SNAPSHOT_METADATA__INIT;
   *message = init_value;
-}
-size_t raftoral__peer__snapshot_metadata__get_packed_size
-                     (const Raftoral__Peer__SnapshotMetadata *message)
-{
-  assert(message->base.descriptor == &raftoral__peer__snapshot_metadata__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__peer__snapshot_metadata__pack
-                     (const Raftoral__Peer__SnapshotMetadata *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__peer__snapshot_metadata__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__peer__snapshot_metadata__pack_to_buffer
-                     (const Raftoral__Peer__SnapshotMetadata *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__peer__snapshot_metadata__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Peer__SnapshotMetadata *
        raftoral__peer__snapshot_metadata__unpack
@@ -133,40 +55,11 @@ Raftoral__Peer__SnapshotMetadata *
      protobuf_c_message_unpack (&raftoral__peer__snapshot_metadata__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__peer__snapshot_metadata__free_unpacked
-                     (Raftoral__Peer__SnapshotMetadata *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__peer__snapshot_metadata__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__peer__snapshot__init
                      (Raftoral__Peer__Snapshot         *message)
 {
   static const Raftoral__Peer__Snapshot init_value = RAFTORAL__PEER__SNAPSHOT__INIT;
   *message = init_value;
-}
-size_t raftoral__peer__snapshot__get_packed_size
-                     (const Raftoral__Peer__Snapshot *message)
-{
-  assert(message->base.descriptor == &raftoral__peer__snapshot__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__peer__snapshot__pack
-                     (const Raftoral__Peer__Snapshot *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__peer__snapshot__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__peer__snapshot__pack_to_buffer
-                     (const Raftoral__Peer__Snapshot *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__peer__snapshot__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Peer__Snapshot *
        raftoral__peer__snapshot__unpack
@@ -178,40 +71,11 @@ Raftoral__Peer__Snapshot *
      protobuf_c_message_unpack (&raftoral__peer__snapshot__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__peer__snapshot__free_unpacked
-                     (Raftoral__Peer__Snapshot *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__peer__snapshot__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__peer__peer_message__init
                      (Raftoral__Peer__PeerMessage         *message)
 {
   static const Raftoral__Peer__PeerMessage init_value = RAFTORAL__PEER__PEER_MESSAGE__INIT;
   *message = init_value;
-}
-size_t raftoral__peer__peer_message__get_packed_size
-                     (const Raftoral__Peer__PeerMessage *message)
-{
-  assert(message->base.descriptor == &raftoral__peer__peer_message__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__peer__peer_message__pack
-                     (const Raftoral__Peer__PeerMessage *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__peer__peer_message__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__peer__peer_message__pack_to_buffer
-                     (const Raftoral__Peer__PeerMessage *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__peer__peer_message__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Peer__PeerMessage *
        raftoral__peer__peer_message__unpack
@@ -222,15 +86,6 @@ Raftoral__Peer__PeerMessage *
   return (Raftoral__Peer__PeerMessage *)
      protobuf_c_message_unpack (&raftoral__peer__peer_message__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__peer__peer_message__free_unpacked
-                     (Raftoral__Peer__PeerMessage *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__peer__peer_message__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__peer__entry__field_descriptors[4] =
 {

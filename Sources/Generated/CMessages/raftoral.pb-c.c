@@ -13,26 +13,6 @@ void   raftoral__run_nexus_task_request__init
   static const Raftoral__RunNexusTaskRequest init_value = RAFTORAL__RUN_NEXUS_TASK_REQUEST__INIT;
   *message = init_value;
 }
-size_t raftoral__run_nexus_task_request__get_packed_size
-                     (const Raftoral__RunNexusTaskRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__run_nexus_task_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__run_nexus_task_request__pack
-                     (const Raftoral__RunNexusTaskRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__run_nexus_task_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__run_nexus_task_request__pack_to_buffer
-                     (const Raftoral__RunNexusTaskRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__run_nexus_task_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__RunNexusTaskRequest *
        raftoral__run_nexus_task_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__RunNexusTaskRequest *
      protobuf_c_message_unpack (&raftoral__run_nexus_task_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__run_nexus_task_request__free_unpacked
-                     (Raftoral__RunNexusTaskRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__run_nexus_task_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__run_nexus_task_response__init
                      (Raftoral__RunNexusTaskResponse         *message)
 {
   static const Raftoral__RunNexusTaskResponse init_value = RAFTORAL__RUN_NEXUS_TASK_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__run_nexus_task_response__get_packed_size
-                     (const Raftoral__RunNexusTaskResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__run_nexus_task_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__run_nexus_task_response__pack
-                     (const Raftoral__RunNexusTaskResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__run_nexus_task_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__run_nexus_task_response__pack_to_buffer
-                     (const Raftoral__RunNexusTaskResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__run_nexus_task_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RunNexusTaskResponse *
        raftoral__run_nexus_task_response__unpack
@@ -88,40 +39,11 @@ Raftoral__RunNexusTaskResponse *
      protobuf_c_message_unpack (&raftoral__run_nexus_task_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__run_nexus_task_response__free_unpacked
-                     (Raftoral__RunNexusTaskResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__run_nexus_task_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__complete_nexus_operation_request__init
                      (Raftoral__CompleteNexusOperationRequest         *message)
 {
   static const Raftoral__CompleteNexusOperationRequest init_value = RAFTORAL__COMPLETE_NEXUS_OPERATION_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__complete_nexus_operation_request__get_packed_size
-                     (const Raftoral__CompleteNexusOperationRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__complete_nexus_operation_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__complete_nexus_operation_request__pack
-                     (const Raftoral__CompleteNexusOperationRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__complete_nexus_operation_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__complete_nexus_operation_request__pack_to_buffer
-                     (const Raftoral__CompleteNexusOperationRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__complete_nexus_operation_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CompleteNexusOperationRequest *
        raftoral__complete_nexus_operation_request__unpack
@@ -133,40 +55,11 @@ Raftoral__CompleteNexusOperationRequest *
      protobuf_c_message_unpack (&raftoral__complete_nexus_operation_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__complete_nexus_operation_request__free_unpacked
-                     (Raftoral__CompleteNexusOperationRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__complete_nexus_operation_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__complete_nexus_operation_response__init
                      (Raftoral__CompleteNexusOperationResponse         *message)
 {
   static const Raftoral__CompleteNexusOperationResponse init_value = RAFTORAL__COMPLETE_NEXUS_OPERATION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__complete_nexus_operation_response__get_packed_size
-                     (const Raftoral__CompleteNexusOperationResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__complete_nexus_operation_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__complete_nexus_operation_response__pack
-                     (const Raftoral__CompleteNexusOperationResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__complete_nexus_operation_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__complete_nexus_operation_response__pack_to_buffer
-                     (const Raftoral__CompleteNexusOperationResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__complete_nexus_operation_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CompleteNexusOperationResponse *
        raftoral__complete_nexus_operation_response__unpack
@@ -178,40 +71,11 @@ Raftoral__CompleteNexusOperationResponse *
      protobuf_c_message_unpack (&raftoral__complete_nexus_operation_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__complete_nexus_operation_response__free_unpacked
-                     (Raftoral__CompleteNexusOperationResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__complete_nexus_operation_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__sync_shard_request__init
                      (Raftoral__SyncShardRequest         *message)
 {
   static const Raftoral__SyncShardRequest init_value = RAFTORAL__SYNC_SHARD_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__sync_shard_request__get_packed_size
-                     (const Raftoral__SyncShardRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__sync_shard_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__sync_shard_request__pack
-                     (const Raftoral__SyncShardRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__sync_shard_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__sync_shard_request__pack_to_buffer
-                     (const Raftoral__SyncShardRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__sync_shard_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SyncShardRequest *
        raftoral__sync_shard_request__unpack
@@ -223,40 +87,11 @@ Raftoral__SyncShardRequest *
      protobuf_c_message_unpack (&raftoral__sync_shard_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__sync_shard_request__free_unpacked
-                     (Raftoral__SyncShardRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__sync_shard_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__sync_shard_response__init
                      (Raftoral__SyncShardResponse         *message)
 {
   static const Raftoral__SyncShardResponse init_value = RAFTORAL__SYNC_SHARD_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__sync_shard_response__get_packed_size
-                     (const Raftoral__SyncShardResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__sync_shard_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__sync_shard_response__pack
-                     (const Raftoral__SyncShardResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__sync_shard_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__sync_shard_response__pack_to_buffer
-                     (const Raftoral__SyncShardResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__sync_shard_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SyncShardResponse *
        raftoral__sync_shard_response__unpack
@@ -268,40 +103,11 @@ Raftoral__SyncShardResponse *
      protobuf_c_message_unpack (&raftoral__sync_shard_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__sync_shard_response__free_unpacked
-                     (Raftoral__SyncShardResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__sync_shard_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__version_usage__init
                      (Raftoral__VersionUsage         *message)
 {
   static const Raftoral__VersionUsage init_value = RAFTORAL__VERSION_USAGE__INIT;
   *message = init_value;
-}
-size_t raftoral__version_usage__get_packed_size
-                     (const Raftoral__VersionUsage *message)
-{
-  assert(message->base.descriptor == &raftoral__version_usage__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__version_usage__pack
-                     (const Raftoral__VersionUsage *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__version_usage__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__version_usage__pack_to_buffer
-                     (const Raftoral__VersionUsage *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__version_usage__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__VersionUsage *
        raftoral__version_usage__unpack
@@ -313,40 +119,11 @@ Raftoral__VersionUsage *
      protobuf_c_message_unpack (&raftoral__version_usage__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__version_usage__free_unpacked
-                     (Raftoral__VersionUsage *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__version_usage__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__fetch_settings_request__init
                      (Raftoral__FetchSettingsRequest         *message)
 {
   static const Raftoral__FetchSettingsRequest init_value = RAFTORAL__FETCH_SETTINGS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__fetch_settings_request__get_packed_size
-                     (const Raftoral__FetchSettingsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__fetch_settings_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__fetch_settings_request__pack
-                     (const Raftoral__FetchSettingsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__fetch_settings_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__fetch_settings_request__pack_to_buffer
-                     (const Raftoral__FetchSettingsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__fetch_settings_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FetchSettingsRequest *
        raftoral__fetch_settings_request__unpack
@@ -358,40 +135,11 @@ Raftoral__FetchSettingsRequest *
      protobuf_c_message_unpack (&raftoral__fetch_settings_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__fetch_settings_request__free_unpacked
-                     (Raftoral__FetchSettingsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__fetch_settings_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__fetch_settings_response__init
                      (Raftoral__FetchSettingsResponse         *message)
 {
   static const Raftoral__FetchSettingsResponse init_value = RAFTORAL__FETCH_SETTINGS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__fetch_settings_response__get_packed_size
-                     (const Raftoral__FetchSettingsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__fetch_settings_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__fetch_settings_response__pack
-                     (const Raftoral__FetchSettingsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__fetch_settings_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__fetch_settings_response__pack_to_buffer
-                     (const Raftoral__FetchSettingsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__fetch_settings_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FetchSettingsResponse *
        raftoral__fetch_settings_response__unpack
@@ -403,40 +151,11 @@ Raftoral__FetchSettingsResponse *
      protobuf_c_message_unpack (&raftoral__fetch_settings_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__fetch_settings_response__free_unpacked
-                     (Raftoral__FetchSettingsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__fetch_settings_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__add_version_queue_request__init
                      (Raftoral__AddVersionQueueRequest         *message)
 {
   static const Raftoral__AddVersionQueueRequest init_value = RAFTORAL__ADD_VERSION_QUEUE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__add_version_queue_request__get_packed_size
-                     (const Raftoral__AddVersionQueueRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__add_version_queue_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__add_version_queue_request__pack
-                     (const Raftoral__AddVersionQueueRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__add_version_queue_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__add_version_queue_request__pack_to_buffer
-                     (const Raftoral__AddVersionQueueRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__add_version_queue_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__AddVersionQueueRequest *
        raftoral__add_version_queue_request__unpack
@@ -448,40 +167,11 @@ Raftoral__AddVersionQueueRequest *
      protobuf_c_message_unpack (&raftoral__add_version_queue_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__add_version_queue_request__free_unpacked
-                     (Raftoral__AddVersionQueueRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__add_version_queue_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__add_version_queue_response__init
                      (Raftoral__AddVersionQueueResponse         *message)
 {
   static const Raftoral__AddVersionQueueResponse init_value = RAFTORAL__ADD_VERSION_QUEUE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__add_version_queue_response__get_packed_size
-                     (const Raftoral__AddVersionQueueResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__add_version_queue_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__add_version_queue_response__pack
-                     (const Raftoral__AddVersionQueueResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__add_version_queue_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__add_version_queue_response__pack_to_buffer
-                     (const Raftoral__AddVersionQueueResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__add_version_queue_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__AddVersionQueueResponse *
        raftoral__add_version_queue_response__unpack
@@ -493,40 +183,11 @@ Raftoral__AddVersionQueueResponse *
      protobuf_c_message_unpack (&raftoral__add_version_queue_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__add_version_queue_response__free_unpacked
-                     (Raftoral__AddVersionQueueResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__add_version_queue_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__report_usage_request__init
                      (Raftoral__ReportUsageRequest         *message)
 {
   static const Raftoral__ReportUsageRequest init_value = RAFTORAL__REPORT_USAGE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__report_usage_request__get_packed_size
-                     (const Raftoral__ReportUsageRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__report_usage_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__report_usage_request__pack
-                     (const Raftoral__ReportUsageRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__report_usage_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__report_usage_request__pack_to_buffer
-                     (const Raftoral__ReportUsageRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__report_usage_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReportUsageRequest *
        raftoral__report_usage_request__unpack
@@ -538,40 +199,11 @@ Raftoral__ReportUsageRequest *
      protobuf_c_message_unpack (&raftoral__report_usage_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__report_usage_request__free_unpacked
-                     (Raftoral__ReportUsageRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__report_usage_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__report_usage_response__init
                      (Raftoral__ReportUsageResponse         *message)
 {
   static const Raftoral__ReportUsageResponse init_value = RAFTORAL__REPORT_USAGE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__report_usage_response__get_packed_size
-                     (const Raftoral__ReportUsageResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__report_usage_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__report_usage_response__pack
-                     (const Raftoral__ReportUsageResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__report_usage_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__report_usage_response__pack_to_buffer
-                     (const Raftoral__ReportUsageResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__report_usage_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReportUsageResponse *
        raftoral__report_usage_response__unpack
@@ -583,40 +215,11 @@ Raftoral__ReportUsageResponse *
      protobuf_c_message_unpack (&raftoral__report_usage_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__report_usage_response__free_unpacked
-                     (Raftoral__ReportUsageResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__report_usage_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__prompt_usage_request__init
                      (Raftoral__PromptUsageRequest         *message)
 {
   static const Raftoral__PromptUsageRequest init_value = RAFTORAL__PROMPT_USAGE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__prompt_usage_request__get_packed_size
-                     (const Raftoral__PromptUsageRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__prompt_usage_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__prompt_usage_request__pack
-                     (const Raftoral__PromptUsageRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__prompt_usage_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__prompt_usage_request__pack_to_buffer
-                     (const Raftoral__PromptUsageRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__prompt_usage_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PromptUsageRequest *
        raftoral__prompt_usage_request__unpack
@@ -628,40 +231,11 @@ Raftoral__PromptUsageRequest *
      protobuf_c_message_unpack (&raftoral__prompt_usage_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__prompt_usage_request__free_unpacked
-                     (Raftoral__PromptUsageRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__prompt_usage_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__prompt_usage_response__init
                      (Raftoral__PromptUsageResponse         *message)
 {
   static const Raftoral__PromptUsageResponse init_value = RAFTORAL__PROMPT_USAGE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__prompt_usage_response__get_packed_size
-                     (const Raftoral__PromptUsageResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__prompt_usage_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__prompt_usage_response__pack
-                     (const Raftoral__PromptUsageResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__prompt_usage_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__prompt_usage_response__pack_to_buffer
-                     (const Raftoral__PromptUsageResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__prompt_usage_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PromptUsageResponse *
        raftoral__prompt_usage_response__unpack
@@ -673,40 +247,11 @@ Raftoral__PromptUsageResponse *
      protobuf_c_message_unpack (&raftoral__prompt_usage_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__prompt_usage_response__free_unpacked
-                     (Raftoral__PromptUsageResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__prompt_usage_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__sync_registry_request__init
                      (Raftoral__SyncRegistryRequest         *message)
 {
   static const Raftoral__SyncRegistryRequest init_value = RAFTORAL__SYNC_REGISTRY_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__sync_registry_request__get_packed_size
-                     (const Raftoral__SyncRegistryRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__sync_registry_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__sync_registry_request__pack
-                     (const Raftoral__SyncRegistryRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__sync_registry_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__sync_registry_request__pack_to_buffer
-                     (const Raftoral__SyncRegistryRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__sync_registry_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SyncRegistryRequest *
        raftoral__sync_registry_request__unpack
@@ -717,15 +262,6 @@ Raftoral__SyncRegistryRequest *
   return (Raftoral__SyncRegistryRequest *)
      protobuf_c_message_unpack (&raftoral__sync_registry_request__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__sync_registry_request__free_unpacked
-                     (Raftoral__SyncRegistryRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__sync_registry_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__sync_registry_response__endpoint_digests_entry__init
                      (Raftoral__SyncRegistryResponse__EndpointDigestsEntry         *message)
@@ -739,26 +275,6 @@ void   raftoral__sync_registry_response__init
   static const Raftoral__SyncRegistryResponse init_value = RAFTORAL__SYNC_REGISTRY_RESPONSE__INIT;
   *message = init_value;
 }
-size_t raftoral__sync_registry_response__get_packed_size
-                     (const Raftoral__SyncRegistryResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__sync_registry_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__sync_registry_response__pack
-                     (const Raftoral__SyncRegistryResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__sync_registry_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__sync_registry_response__pack_to_buffer
-                     (const Raftoral__SyncRegistryResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__sync_registry_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__SyncRegistryResponse *
        raftoral__sync_registry_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -769,40 +285,11 @@ Raftoral__SyncRegistryResponse *
      protobuf_c_message_unpack (&raftoral__sync_registry_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__sync_registry_response__free_unpacked
-                     (Raftoral__SyncRegistryResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__sync_registry_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__forwarded_call__init
                      (Raftoral__ForwardedCall         *message)
 {
   static const Raftoral__ForwardedCall init_value = RAFTORAL__FORWARDED_CALL__INIT;
   *message = init_value;
-}
-size_t raftoral__forwarded_call__get_packed_size
-                     (const Raftoral__ForwardedCall *message)
-{
-  assert(message->base.descriptor == &raftoral__forwarded_call__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__forwarded_call__pack
-                     (const Raftoral__ForwardedCall *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__forwarded_call__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__forwarded_call__pack_to_buffer
-                     (const Raftoral__ForwardedCall *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__forwarded_call__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ForwardedCall *
        raftoral__forwarded_call__unpack
@@ -814,40 +301,11 @@ Raftoral__ForwardedCall *
      protobuf_c_message_unpack (&raftoral__forwarded_call__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__forwarded_call__free_unpacked
-                     (Raftoral__ForwardedCall *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__forwarded_call__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__call_routing__init
                      (Raftoral__CallRouting         *message)
 {
   static const Raftoral__CallRouting init_value = RAFTORAL__CALL_ROUTING__INIT;
   *message = init_value;
-}
-size_t raftoral__call_routing__get_packed_size
-                     (const Raftoral__CallRouting *message)
-{
-  assert(message->base.descriptor == &raftoral__call_routing__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__call_routing__pack
-                     (const Raftoral__CallRouting *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__call_routing__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__call_routing__pack_to_buffer
-                     (const Raftoral__CallRouting *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__call_routing__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CallRouting *
        raftoral__call_routing__unpack
@@ -859,40 +317,11 @@ Raftoral__CallRouting *
      protobuf_c_message_unpack (&raftoral__call_routing__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__call_routing__free_unpacked
-                     (Raftoral__CallRouting *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__call_routing__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__relay__init
                      (Raftoral__Relay         *message)
 {
   static const Raftoral__Relay init_value = RAFTORAL__RELAY__INIT;
   *message = init_value;
-}
-size_t raftoral__relay__get_packed_size
-                     (const Raftoral__Relay *message)
-{
-  assert(message->base.descriptor == &raftoral__relay__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__relay__pack
-                     (const Raftoral__Relay *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__relay__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__relay__pack_to_buffer
-                     (const Raftoral__Relay *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__relay__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Relay *
        raftoral__relay__unpack
@@ -904,40 +333,11 @@ Raftoral__Relay *
      protobuf_c_message_unpack (&raftoral__relay__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__relay__free_unpacked
-                     (Raftoral__Relay *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__relay__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_provider_keys_request__init
                      (Raftoral__GetProviderKeysRequest         *message)
 {
   static const Raftoral__GetProviderKeysRequest init_value = RAFTORAL__GET_PROVIDER_KEYS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_provider_keys_request__get_packed_size
-                     (const Raftoral__GetProviderKeysRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_provider_keys_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_provider_keys_request__pack
-                     (const Raftoral__GetProviderKeysRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_provider_keys_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_provider_keys_request__pack_to_buffer
-                     (const Raftoral__GetProviderKeysRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_provider_keys_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetProviderKeysRequest *
        raftoral__get_provider_keys_request__unpack
@@ -949,40 +349,11 @@ Raftoral__GetProviderKeysRequest *
      protobuf_c_message_unpack (&raftoral__get_provider_keys_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_provider_keys_request__free_unpacked
-                     (Raftoral__GetProviderKeysRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_provider_keys_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_provider_keys_response__init
                      (Raftoral__GetProviderKeysResponse         *message)
 {
   static const Raftoral__GetProviderKeysResponse init_value = RAFTORAL__GET_PROVIDER_KEYS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_provider_keys_response__get_packed_size
-                     (const Raftoral__GetProviderKeysResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_provider_keys_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_provider_keys_response__pack
-                     (const Raftoral__GetProviderKeysResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_provider_keys_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_provider_keys_response__pack_to_buffer
-                     (const Raftoral__GetProviderKeysResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_provider_keys_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetProviderKeysResponse *
        raftoral__get_provider_keys_response__unpack
@@ -994,40 +365,11 @@ Raftoral__GetProviderKeysResponse *
      protobuf_c_message_unpack (&raftoral__get_provider_keys_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_provider_keys_response__free_unpacked
-                     (Raftoral__GetProviderKeysResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_provider_keys_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__probe_group_request__init
                      (Raftoral__ProbeGroupRequest         *message)
 {
   static const Raftoral__ProbeGroupRequest init_value = RAFTORAL__PROBE_GROUP_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__probe_group_request__get_packed_size
-                     (const Raftoral__ProbeGroupRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__probe_group_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__probe_group_request__pack
-                     (const Raftoral__ProbeGroupRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__probe_group_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__probe_group_request__pack_to_buffer
-                     (const Raftoral__ProbeGroupRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__probe_group_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ProbeGroupRequest *
        raftoral__probe_group_request__unpack
@@ -1039,40 +381,11 @@ Raftoral__ProbeGroupRequest *
      protobuf_c_message_unpack (&raftoral__probe_group_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__probe_group_request__free_unpacked
-                     (Raftoral__ProbeGroupRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__probe_group_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__probe_group_response__init
                      (Raftoral__ProbeGroupResponse         *message)
 {
   static const Raftoral__ProbeGroupResponse init_value = RAFTORAL__PROBE_GROUP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__probe_group_response__get_packed_size
-                     (const Raftoral__ProbeGroupResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__probe_group_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__probe_group_response__pack
-                     (const Raftoral__ProbeGroupResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__probe_group_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__probe_group_response__pack_to_buffer
-                     (const Raftoral__ProbeGroupResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__probe_group_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ProbeGroupResponse *
        raftoral__probe_group_response__unpack
@@ -1084,40 +397,11 @@ Raftoral__ProbeGroupResponse *
      protobuf_c_message_unpack (&raftoral__probe_group_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__probe_group_response__free_unpacked
-                     (Raftoral__ProbeGroupResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__probe_group_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__fail_refused_task_request__init
                      (Raftoral__FailRefusedTaskRequest         *message)
 {
   static const Raftoral__FailRefusedTaskRequest init_value = RAFTORAL__FAIL_REFUSED_TASK_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__fail_refused_task_request__get_packed_size
-                     (const Raftoral__FailRefusedTaskRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__fail_refused_task_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__fail_refused_task_request__pack
-                     (const Raftoral__FailRefusedTaskRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__fail_refused_task_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__fail_refused_task_request__pack_to_buffer
-                     (const Raftoral__FailRefusedTaskRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__fail_refused_task_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FailRefusedTaskRequest *
        raftoral__fail_refused_task_request__unpack
@@ -1129,40 +413,11 @@ Raftoral__FailRefusedTaskRequest *
      protobuf_c_message_unpack (&raftoral__fail_refused_task_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__fail_refused_task_request__free_unpacked
-                     (Raftoral__FailRefusedTaskRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__fail_refused_task_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__poll_visit__init
                      (Raftoral__PollVisit         *message)
 {
   static const Raftoral__PollVisit init_value = RAFTORAL__POLL_VISIT__INIT;
   *message = init_value;
-}
-size_t raftoral__poll_visit__get_packed_size
-                     (const Raftoral__PollVisit *message)
-{
-  assert(message->base.descriptor == &raftoral__poll_visit__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__poll_visit__pack
-                     (const Raftoral__PollVisit *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__poll_visit__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__poll_visit__pack_to_buffer
-                     (const Raftoral__PollVisit *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__poll_visit__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PollVisit *
        raftoral__poll_visit__unpack
@@ -1174,40 +429,11 @@ Raftoral__PollVisit *
      protobuf_c_message_unpack (&raftoral__poll_visit__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__poll_visit__free_unpacked
-                     (Raftoral__PollVisit *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__poll_visit__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__task_notice__init
                      (Raftoral__TaskNotice         *message)
 {
   static const Raftoral__TaskNotice init_value = RAFTORAL__TASK_NOTICE__INIT;
   *message = init_value;
-}
-size_t raftoral__task_notice__get_packed_size
-                     (const Raftoral__TaskNotice *message)
-{
-  assert(message->base.descriptor == &raftoral__task_notice__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__task_notice__pack
-                     (const Raftoral__TaskNotice *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__task_notice__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__task_notice__pack_to_buffer
-                     (const Raftoral__TaskNotice *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__task_notice__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__TaskNotice *
        raftoral__task_notice__unpack
@@ -1219,40 +445,11 @@ Raftoral__TaskNotice *
      protobuf_c_message_unpack (&raftoral__task_notice__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__task_notice__free_unpacked
-                     (Raftoral__TaskNotice *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__task_notice__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__describe_version_queues_request__init
                      (Raftoral__DescribeVersionQueuesRequest         *message)
 {
   static const Raftoral__DescribeVersionQueuesRequest init_value = RAFTORAL__DESCRIBE_VERSION_QUEUES_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__describe_version_queues_request__get_packed_size
-                     (const Raftoral__DescribeVersionQueuesRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__describe_version_queues_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__describe_version_queues_request__pack
-                     (const Raftoral__DescribeVersionQueuesRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__describe_version_queues_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__describe_version_queues_request__pack_to_buffer
-                     (const Raftoral__DescribeVersionQueuesRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__describe_version_queues_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DescribeVersionQueuesRequest *
        raftoral__describe_version_queues_request__unpack
@@ -1264,40 +461,11 @@ Raftoral__DescribeVersionQueuesRequest *
      protobuf_c_message_unpack (&raftoral__describe_version_queues_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__describe_version_queues_request__free_unpacked
-                     (Raftoral__DescribeVersionQueuesRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__describe_version_queues_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__describe_version_queues_response__init
                      (Raftoral__DescribeVersionQueuesResponse         *message)
 {
   static const Raftoral__DescribeVersionQueuesResponse init_value = RAFTORAL__DESCRIBE_VERSION_QUEUES_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__describe_version_queues_response__get_packed_size
-                     (const Raftoral__DescribeVersionQueuesResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__describe_version_queues_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__describe_version_queues_response__pack
-                     (const Raftoral__DescribeVersionQueuesResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__describe_version_queues_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__describe_version_queues_response__pack_to_buffer
-                     (const Raftoral__DescribeVersionQueuesResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__describe_version_queues_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DescribeVersionQueuesResponse *
        raftoral__describe_version_queues_response__unpack
@@ -1309,40 +477,11 @@ Raftoral__DescribeVersionQueuesResponse *
      protobuf_c_message_unpack (&raftoral__describe_version_queues_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__describe_version_queues_response__free_unpacked
-                     (Raftoral__DescribeVersionQueuesResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__describe_version_queues_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__return_task_request__init
                      (Raftoral__ReturnTaskRequest         *message)
 {
   static const Raftoral__ReturnTaskRequest init_value = RAFTORAL__RETURN_TASK_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__return_task_request__get_packed_size
-                     (const Raftoral__ReturnTaskRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__return_task_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__return_task_request__pack
-                     (const Raftoral__ReturnTaskRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__return_task_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__return_task_request__pack_to_buffer
-                     (const Raftoral__ReturnTaskRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__return_task_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReturnTaskRequest *
        raftoral__return_task_request__unpack
@@ -1354,40 +493,11 @@ Raftoral__ReturnTaskRequest *
      protobuf_c_message_unpack (&raftoral__return_task_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__return_task_request__free_unpacked
-                     (Raftoral__ReturnTaskRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__return_task_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__find_task_request__init
                      (Raftoral__FindTaskRequest         *message)
 {
   static const Raftoral__FindTaskRequest init_value = RAFTORAL__FIND_TASK_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__find_task_request__get_packed_size
-                     (const Raftoral__FindTaskRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__find_task_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__find_task_request__pack
-                     (const Raftoral__FindTaskRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__find_task_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__find_task_request__pack_to_buffer
-                     (const Raftoral__FindTaskRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__find_task_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FindTaskRequest *
        raftoral__find_task_request__unpack
@@ -1399,40 +509,11 @@ Raftoral__FindTaskRequest *
      protobuf_c_message_unpack (&raftoral__find_task_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__find_task_request__free_unpacked
-                     (Raftoral__FindTaskRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__find_task_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__find_task_response__init
                      (Raftoral__FindTaskResponse         *message)
 {
   static const Raftoral__FindTaskResponse init_value = RAFTORAL__FIND_TASK_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__find_task_response__get_packed_size
-                     (const Raftoral__FindTaskResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__find_task_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__find_task_response__pack
-                     (const Raftoral__FindTaskResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__find_task_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__find_task_response__pack_to_buffer
-                     (const Raftoral__FindTaskResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__find_task_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FindTaskResponse *
        raftoral__find_task_response__unpack
@@ -1444,40 +525,11 @@ Raftoral__FindTaskResponse *
      protobuf_c_message_unpack (&raftoral__find_task_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__find_task_response__free_unpacked
-                     (Raftoral__FindTaskResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__find_task_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__forwarded_answer__init
                      (Raftoral__ForwardedAnswer         *message)
 {
   static const Raftoral__ForwardedAnswer init_value = RAFTORAL__FORWARDED_ANSWER__INIT;
   *message = init_value;
-}
-size_t raftoral__forwarded_answer__get_packed_size
-                     (const Raftoral__ForwardedAnswer *message)
-{
-  assert(message->base.descriptor == &raftoral__forwarded_answer__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__forwarded_answer__pack
-                     (const Raftoral__ForwardedAnswer *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__forwarded_answer__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__forwarded_answer__pack_to_buffer
-                     (const Raftoral__ForwardedAnswer *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__forwarded_answer__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ForwardedAnswer *
        raftoral__forwarded_answer__unpack
@@ -1489,40 +541,11 @@ Raftoral__ForwardedAnswer *
      protobuf_c_message_unpack (&raftoral__forwarded_answer__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__forwarded_answer__free_unpacked
-                     (Raftoral__ForwardedAnswer *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__forwarded_answer__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__node_instance__init
                      (Raftoral__NodeInstance         *message)
 {
   static const Raftoral__NodeInstance init_value = RAFTORAL__NODE_INSTANCE__INIT;
   *message = init_value;
-}
-size_t raftoral__node_instance__get_packed_size
-                     (const Raftoral__NodeInstance *message)
-{
-  assert(message->base.descriptor == &raftoral__node_instance__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__node_instance__pack
-                     (const Raftoral__NodeInstance *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__node_instance__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__node_instance__pack_to_buffer
-                     (const Raftoral__NodeInstance *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__node_instance__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__NodeInstance *
        raftoral__node_instance__unpack
@@ -1534,40 +557,11 @@ Raftoral__NodeInstance *
      protobuf_c_message_unpack (&raftoral__node_instance__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__node_instance__free_unpacked
-                     (Raftoral__NodeInstance *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__node_instance__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__group_position__init
                      (Raftoral__GroupPosition         *message)
 {
   static const Raftoral__GroupPosition init_value = RAFTORAL__GROUP_POSITION__INIT;
   *message = init_value;
-}
-size_t raftoral__group_position__get_packed_size
-                     (const Raftoral__GroupPosition *message)
-{
-  assert(message->base.descriptor == &raftoral__group_position__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__group_position__pack
-                     (const Raftoral__GroupPosition *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__group_position__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__group_position__pack_to_buffer
-                     (const Raftoral__GroupPosition *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__group_position__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GroupPosition *
        raftoral__group_position__unpack
@@ -1579,40 +573,11 @@ Raftoral__GroupPosition *
      protobuf_c_message_unpack (&raftoral__group_position__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__group_position__free_unpacked
-                     (Raftoral__GroupPosition *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__group_position__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__handshake_request__init
                      (Raftoral__HandshakeRequest         *message)
 {
   static const Raftoral__HandshakeRequest init_value = RAFTORAL__HANDSHAKE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__handshake_request__get_packed_size
-                     (const Raftoral__HandshakeRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__handshake_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__handshake_request__pack
-                     (const Raftoral__HandshakeRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__handshake_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__handshake_request__pack_to_buffer
-                     (const Raftoral__HandshakeRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__handshake_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__HandshakeRequest *
        raftoral__handshake_request__unpack
@@ -1624,40 +589,11 @@ Raftoral__HandshakeRequest *
      protobuf_c_message_unpack (&raftoral__handshake_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__handshake_request__free_unpacked
-                     (Raftoral__HandshakeRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__handshake_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__handshake_response__init
                      (Raftoral__HandshakeResponse         *message)
 {
   static const Raftoral__HandshakeResponse init_value = RAFTORAL__HANDSHAKE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__handshake_response__get_packed_size
-                     (const Raftoral__HandshakeResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__handshake_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__handshake_response__pack
-                     (const Raftoral__HandshakeResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__handshake_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__handshake_response__pack_to_buffer
-                     (const Raftoral__HandshakeResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__handshake_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__HandshakeResponse *
        raftoral__handshake_response__unpack
@@ -1669,40 +605,11 @@ Raftoral__HandshakeResponse *
      protobuf_c_message_unpack (&raftoral__handshake_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__handshake_response__free_unpacked
-                     (Raftoral__HandshakeResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__handshake_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__instance_report__init
                      (Raftoral__InstanceReport         *message)
 {
   static const Raftoral__InstanceReport init_value = RAFTORAL__INSTANCE_REPORT__INIT;
   *message = init_value;
-}
-size_t raftoral__instance_report__get_packed_size
-                     (const Raftoral__InstanceReport *message)
-{
-  assert(message->base.descriptor == &raftoral__instance_report__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__instance_report__pack
-                     (const Raftoral__InstanceReport *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__instance_report__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__instance_report__pack_to_buffer
-                     (const Raftoral__InstanceReport *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__instance_report__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__InstanceReport *
        raftoral__instance_report__unpack
@@ -1714,40 +621,11 @@ Raftoral__InstanceReport *
      protobuf_c_message_unpack (&raftoral__instance_report__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__instance_report__free_unpacked
-                     (Raftoral__InstanceReport *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__instance_report__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__read_image_request__init
                      (Raftoral__ReadImageRequest         *message)
 {
   static const Raftoral__ReadImageRequest init_value = RAFTORAL__READ_IMAGE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__read_image_request__get_packed_size
-                     (const Raftoral__ReadImageRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__read_image_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__read_image_request__pack
-                     (const Raftoral__ReadImageRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__read_image_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__read_image_request__pack_to_buffer
-                     (const Raftoral__ReadImageRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__read_image_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReadImageRequest *
        raftoral__read_image_request__unpack
@@ -1759,40 +637,11 @@ Raftoral__ReadImageRequest *
      protobuf_c_message_unpack (&raftoral__read_image_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__read_image_request__free_unpacked
-                     (Raftoral__ReadImageRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__read_image_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__offer_image_request__init
                      (Raftoral__OfferImageRequest         *message)
 {
   static const Raftoral__OfferImageRequest init_value = RAFTORAL__OFFER_IMAGE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__offer_image_request__get_packed_size
-                     (const Raftoral__OfferImageRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__offer_image_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__offer_image_request__pack
-                     (const Raftoral__OfferImageRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__offer_image_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__offer_image_request__pack_to_buffer
-                     (const Raftoral__OfferImageRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__offer_image_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__OfferImageRequest *
        raftoral__offer_image_request__unpack
@@ -1804,40 +653,11 @@ Raftoral__OfferImageRequest *
      protobuf_c_message_unpack (&raftoral__offer_image_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__offer_image_request__free_unpacked
-                     (Raftoral__OfferImageRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__offer_image_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__offer_image_response__init
                      (Raftoral__OfferImageResponse         *message)
 {
   static const Raftoral__OfferImageResponse init_value = RAFTORAL__OFFER_IMAGE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__offer_image_response__get_packed_size
-                     (const Raftoral__OfferImageResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__offer_image_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__offer_image_response__pack
-                     (const Raftoral__OfferImageResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__offer_image_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__offer_image_response__pack_to_buffer
-                     (const Raftoral__OfferImageResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__offer_image_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__OfferImageResponse *
        raftoral__offer_image_response__unpack
@@ -1849,40 +669,11 @@ Raftoral__OfferImageResponse *
      protobuf_c_message_unpack (&raftoral__offer_image_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__offer_image_response__free_unpacked
-                     (Raftoral__OfferImageResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__offer_image_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__read_image_response__init
                      (Raftoral__ReadImageResponse         *message)
 {
   static const Raftoral__ReadImageResponse init_value = RAFTORAL__READ_IMAGE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__read_image_response__get_packed_size
-                     (const Raftoral__ReadImageResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__read_image_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__read_image_response__pack
-                     (const Raftoral__ReadImageResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__read_image_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__read_image_response__pack_to_buffer
-                     (const Raftoral__ReadImageResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__read_image_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReadImageResponse *
        raftoral__read_image_response__unpack
@@ -1894,40 +685,11 @@ Raftoral__ReadImageResponse *
      protobuf_c_message_unpack (&raftoral__read_image_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__read_image_response__free_unpacked
-                     (Raftoral__ReadImageResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__read_image_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__raft_message__init
                      (Raftoral__RaftMessage         *message)
 {
   static const Raftoral__RaftMessage init_value = RAFTORAL__RAFT_MESSAGE__INIT;
   *message = init_value;
-}
-size_t raftoral__raft_message__get_packed_size
-                     (const Raftoral__RaftMessage *message)
-{
-  assert(message->base.descriptor == &raftoral__raft_message__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__raft_message__pack
-                     (const Raftoral__RaftMessage *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__raft_message__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__raft_message__pack_to_buffer
-                     (const Raftoral__RaftMessage *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__raft_message__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RaftMessage *
        raftoral__raft_message__unpack
@@ -1939,40 +701,11 @@ Raftoral__RaftMessage *
      protobuf_c_message_unpack (&raftoral__raft_message__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__raft_message__free_unpacked
-                     (Raftoral__RaftMessage *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__raft_message__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__archive_progress__init
                      (Raftoral__ArchiveProgress         *message)
 {
   static const Raftoral__ArchiveProgress init_value = RAFTORAL__ARCHIVE_PROGRESS__INIT;
   *message = init_value;
-}
-size_t raftoral__archive_progress__get_packed_size
-                     (const Raftoral__ArchiveProgress *message)
-{
-  assert(message->base.descriptor == &raftoral__archive_progress__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__archive_progress__pack
-                     (const Raftoral__ArchiveProgress *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__archive_progress__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__archive_progress__pack_to_buffer
-                     (const Raftoral__ArchiveProgress *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__archive_progress__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ArchiveProgress *
        raftoral__archive_progress__unpack
@@ -1984,40 +717,11 @@ Raftoral__ArchiveProgress *
      protobuf_c_message_unpack (&raftoral__archive_progress__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__archive_progress__free_unpacked
-                     (Raftoral__ArchiveProgress *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__archive_progress__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__message_response__init
                      (Raftoral__MessageResponse         *message)
 {
   static const Raftoral__MessageResponse init_value = RAFTORAL__MESSAGE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__message_response__get_packed_size
-                     (const Raftoral__MessageResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__message_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__message_response__pack
-                     (const Raftoral__MessageResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__message_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__message_response__pack_to_buffer
-                     (const Raftoral__MessageResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__message_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MessageResponse *
        raftoral__message_response__unpack
@@ -2029,40 +733,11 @@ Raftoral__MessageResponse *
      protobuf_c_message_unpack (&raftoral__message_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__message_response__free_unpacked
-                     (Raftoral__MessageResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__message_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__command_origin__init
                      (Raftoral__CommandOrigin         *message)
 {
   static const Raftoral__CommandOrigin init_value = RAFTORAL__COMMAND_ORIGIN__INIT;
   *message = init_value;
-}
-size_t raftoral__command_origin__get_packed_size
-                     (const Raftoral__CommandOrigin *message)
-{
-  assert(message->base.descriptor == &raftoral__command_origin__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__command_origin__pack
-                     (const Raftoral__CommandOrigin *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__command_origin__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__command_origin__pack_to_buffer
-                     (const Raftoral__CommandOrigin *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__command_origin__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CommandOrigin *
        raftoral__command_origin__unpack
@@ -2074,40 +749,11 @@ Raftoral__CommandOrigin *
      protobuf_c_message_unpack (&raftoral__command_origin__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__command_origin__free_unpacked
-                     (Raftoral__CommandOrigin *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__command_origin__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__meet_request__init
                      (Raftoral__MeetRequest         *message)
 {
   static const Raftoral__MeetRequest init_value = RAFTORAL__MEET_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__meet_request__get_packed_size
-                     (const Raftoral__MeetRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__meet_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__meet_request__pack
-                     (const Raftoral__MeetRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__meet_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__meet_request__pack_to_buffer
-                     (const Raftoral__MeetRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__meet_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MeetRequest *
        raftoral__meet_request__unpack
@@ -2119,40 +765,11 @@ Raftoral__MeetRequest *
      protobuf_c_message_unpack (&raftoral__meet_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__meet_request__free_unpacked
-                     (Raftoral__MeetRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__meet_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__member_claim__init
                      (Raftoral__MemberClaim         *message)
 {
   static const Raftoral__MemberClaim init_value = RAFTORAL__MEMBER_CLAIM__INIT;
   *message = init_value;
-}
-size_t raftoral__member_claim__get_packed_size
-                     (const Raftoral__MemberClaim *message)
-{
-  assert(message->base.descriptor == &raftoral__member_claim__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__member_claim__pack
-                     (const Raftoral__MemberClaim *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__member_claim__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__member_claim__pack_to_buffer
-                     (const Raftoral__MemberClaim *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__member_claim__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MemberClaim *
        raftoral__member_claim__unpack
@@ -2164,40 +781,11 @@ Raftoral__MemberClaim *
      protobuf_c_message_unpack (&raftoral__member_claim__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__member_claim__free_unpacked
-                     (Raftoral__MemberClaim *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__member_claim__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__met_peer__init
                      (Raftoral__MetPeer         *message)
 {
   static const Raftoral__MetPeer init_value = RAFTORAL__MET_PEER__INIT;
   *message = init_value;
-}
-size_t raftoral__met_peer__get_packed_size
-                     (const Raftoral__MetPeer *message)
-{
-  assert(message->base.descriptor == &raftoral__met_peer__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__met_peer__pack
-                     (const Raftoral__MetPeer *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__met_peer__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__met_peer__pack_to_buffer
-                     (const Raftoral__MetPeer *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__met_peer__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MetPeer *
        raftoral__met_peer__unpack
@@ -2209,40 +797,11 @@ Raftoral__MetPeer *
      protobuf_c_message_unpack (&raftoral__met_peer__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__met_peer__free_unpacked
-                     (Raftoral__MetPeer *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__met_peer__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__founder__init
                      (Raftoral__Founder         *message)
 {
   static const Raftoral__Founder init_value = RAFTORAL__FOUNDER__INIT;
   *message = init_value;
-}
-size_t raftoral__founder__get_packed_size
-                     (const Raftoral__Founder *message)
-{
-  assert(message->base.descriptor == &raftoral__founder__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__founder__pack
-                     (const Raftoral__Founder *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__founder__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__founder__pack_to_buffer
-                     (const Raftoral__Founder *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__founder__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Founder *
        raftoral__founder__unpack
@@ -2254,40 +813,11 @@ Raftoral__Founder *
      protobuf_c_message_unpack (&raftoral__founder__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__founder__free_unpacked
-                     (Raftoral__Founder *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__founder__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__roster__init
                      (Raftoral__Roster         *message)
 {
   static const Raftoral__Roster init_value = RAFTORAL__ROSTER__INIT;
   *message = init_value;
-}
-size_t raftoral__roster__get_packed_size
-                     (const Raftoral__Roster *message)
-{
-  assert(message->base.descriptor == &raftoral__roster__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__roster__pack
-                     (const Raftoral__Roster *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__roster__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__roster__pack_to_buffer
-                     (const Raftoral__Roster *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__roster__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Roster *
        raftoral__roster__unpack
@@ -2299,40 +829,11 @@ Raftoral__Roster *
      protobuf_c_message_unpack (&raftoral__roster__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__roster__free_unpacked
-                     (Raftoral__Roster *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__roster__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__meet_response__init
                      (Raftoral__MeetResponse         *message)
 {
   static const Raftoral__MeetResponse init_value = RAFTORAL__MEET_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__meet_response__get_packed_size
-                     (const Raftoral__MeetResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__meet_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__meet_response__pack
-                     (const Raftoral__MeetResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__meet_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__meet_response__pack_to_buffer
-                     (const Raftoral__MeetResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__meet_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MeetResponse *
        raftoral__meet_response__unpack
@@ -2344,40 +845,11 @@ Raftoral__MeetResponse *
      protobuf_c_message_unpack (&raftoral__meet_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__meet_response__free_unpacked
-                     (Raftoral__MeetResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__meet_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__founding_record__init
                      (Raftoral__FoundingRecord         *message)
 {
   static const Raftoral__FoundingRecord init_value = RAFTORAL__FOUNDING_RECORD__INIT;
   *message = init_value;
-}
-size_t raftoral__founding_record__get_packed_size
-                     (const Raftoral__FoundingRecord *message)
-{
-  assert(message->base.descriptor == &raftoral__founding_record__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__founding_record__pack
-                     (const Raftoral__FoundingRecord *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__founding_record__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__founding_record__pack_to_buffer
-                     (const Raftoral__FoundingRecord *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__founding_record__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FoundingRecord *
        raftoral__founding_record__unpack
@@ -2389,40 +861,11 @@ Raftoral__FoundingRecord *
      protobuf_c_message_unpack (&raftoral__founding_record__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__founding_record__free_unpacked
-                     (Raftoral__FoundingRecord *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__founding_record__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__rival_record__init
                      (Raftoral__RivalRecord         *message)
 {
   static const Raftoral__RivalRecord init_value = RAFTORAL__RIVAL_RECORD__INIT;
   *message = init_value;
-}
-size_t raftoral__rival_record__get_packed_size
-                     (const Raftoral__RivalRecord *message)
-{
-  assert(message->base.descriptor == &raftoral__rival_record__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__rival_record__pack
-                     (const Raftoral__RivalRecord *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__rival_record__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__rival_record__pack_to_buffer
-                     (const Raftoral__RivalRecord *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__rival_record__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RivalRecord *
        raftoral__rival_record__unpack
@@ -2434,40 +877,11 @@ Raftoral__RivalRecord *
      protobuf_c_message_unpack (&raftoral__rival_record__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__rival_record__free_unpacked
-                     (Raftoral__RivalRecord *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__rival_record__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__discovery_request__init
                      (Raftoral__DiscoveryRequest         *message)
 {
   static const Raftoral__DiscoveryRequest init_value = RAFTORAL__DISCOVERY_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__discovery_request__get_packed_size
-                     (const Raftoral__DiscoveryRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__discovery_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__discovery_request__pack
-                     (const Raftoral__DiscoveryRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__discovery_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__discovery_request__pack_to_buffer
-                     (const Raftoral__DiscoveryRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__discovery_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DiscoveryRequest *
        raftoral__discovery_request__unpack
@@ -2479,40 +893,11 @@ Raftoral__DiscoveryRequest *
      protobuf_c_message_unpack (&raftoral__discovery_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__discovery_request__free_unpacked
-                     (Raftoral__DiscoveryRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__discovery_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__discovery_response__init
                      (Raftoral__DiscoveryResponse         *message)
 {
   static const Raftoral__DiscoveryResponse init_value = RAFTORAL__DISCOVERY_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__discovery_response__get_packed_size
-                     (const Raftoral__DiscoveryResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__discovery_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__discovery_response__pack
-                     (const Raftoral__DiscoveryResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__discovery_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__discovery_response__pack_to_buffer
-                     (const Raftoral__DiscoveryResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__discovery_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DiscoveryResponse *
        raftoral__discovery_response__unpack
@@ -2524,40 +909,11 @@ Raftoral__DiscoveryResponse *
      protobuf_c_message_unpack (&raftoral__discovery_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__discovery_response__free_unpacked
-                     (Raftoral__DiscoveryResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__discovery_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__member_contact__init
                      (Raftoral__MemberContact         *message)
 {
   static const Raftoral__MemberContact init_value = RAFTORAL__MEMBER_CONTACT__INIT;
   *message = init_value;
-}
-size_t raftoral__member_contact__get_packed_size
-                     (const Raftoral__MemberContact *message)
-{
-  assert(message->base.descriptor == &raftoral__member_contact__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__member_contact__pack
-                     (const Raftoral__MemberContact *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__member_contact__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__member_contact__pack_to_buffer
-                     (const Raftoral__MemberContact *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__member_contact__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MemberContact *
        raftoral__member_contact__unpack
@@ -2569,40 +925,11 @@ Raftoral__MemberContact *
      protobuf_c_message_unpack (&raftoral__member_contact__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__member_contact__free_unpacked
-                     (Raftoral__MemberContact *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__member_contact__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__workflow_command__init
                      (Raftoral__WorkflowCommand         *message)
 {
   static const Raftoral__WorkflowCommand init_value = RAFTORAL__WORKFLOW_COMMAND__INIT;
   *message = init_value;
-}
-size_t raftoral__workflow_command__get_packed_size
-                     (const Raftoral__WorkflowCommand *message)
-{
-  assert(message->base.descriptor == &raftoral__workflow_command__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__workflow_command__pack
-                     (const Raftoral__WorkflowCommand *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__workflow_command__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__workflow_command__pack_to_buffer
-                     (const Raftoral__WorkflowCommand *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__workflow_command__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__WorkflowCommand *
        raftoral__workflow_command__unpack
@@ -2614,40 +941,11 @@ Raftoral__WorkflowCommand *
      protobuf_c_message_unpack (&raftoral__workflow_command__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__workflow_command__free_unpacked
-                     (Raftoral__WorkflowCommand *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__workflow_command__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__execution_input__init
                      (Raftoral__ExecutionInput         *message)
 {
   static const Raftoral__ExecutionInput init_value = RAFTORAL__EXECUTION_INPUT__INIT;
   *message = init_value;
-}
-size_t raftoral__execution_input__get_packed_size
-                     (const Raftoral__ExecutionInput *message)
-{
-  assert(message->base.descriptor == &raftoral__execution_input__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__execution_input__pack
-                     (const Raftoral__ExecutionInput *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__execution_input__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__execution_input__pack_to_buffer
-                     (const Raftoral__ExecutionInput *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__execution_input__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ExecutionInput *
        raftoral__execution_input__unpack
@@ -2659,40 +957,11 @@ Raftoral__ExecutionInput *
      protobuf_c_message_unpack (&raftoral__execution_input__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__execution_input__free_unpacked
-                     (Raftoral__ExecutionInput *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__execution_input__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__workflow_start__init
                      (Raftoral__WorkflowStart         *message)
 {
   static const Raftoral__WorkflowStart init_value = RAFTORAL__WORKFLOW_START__INIT;
   *message = init_value;
-}
-size_t raftoral__workflow_start__get_packed_size
-                     (const Raftoral__WorkflowStart *message)
-{
-  assert(message->base.descriptor == &raftoral__workflow_start__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__workflow_start__pack
-                     (const Raftoral__WorkflowStart *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__workflow_start__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__workflow_start__pack_to_buffer
-                     (const Raftoral__WorkflowStart *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__workflow_start__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__WorkflowStart *
        raftoral__workflow_start__unpack
@@ -2704,40 +973,11 @@ Raftoral__WorkflowStart *
      protobuf_c_message_unpack (&raftoral__workflow_start__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__workflow_start__free_unpacked
-                     (Raftoral__WorkflowStart *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__workflow_start__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__workflow_end__init
                      (Raftoral__WorkflowEnd         *message)
 {
   static const Raftoral__WorkflowEnd init_value = RAFTORAL__WORKFLOW_END__INIT;
   *message = init_value;
-}
-size_t raftoral__workflow_end__get_packed_size
-                     (const Raftoral__WorkflowEnd *message)
-{
-  assert(message->base.descriptor == &raftoral__workflow_end__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__workflow_end__pack
-                     (const Raftoral__WorkflowEnd *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__workflow_end__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__workflow_end__pack_to_buffer
-                     (const Raftoral__WorkflowEnd *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__workflow_end__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__WorkflowEnd *
        raftoral__workflow_end__unpack
@@ -2749,40 +989,11 @@ Raftoral__WorkflowEnd *
      protobuf_c_message_unpack (&raftoral__workflow_end__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__workflow_end__free_unpacked
-                     (Raftoral__WorkflowEnd *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__workflow_end__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__run_objects__init
                      (Raftoral__RunObjects         *message)
 {
   static const Raftoral__RunObjects init_value = RAFTORAL__RUN_OBJECTS__INIT;
   *message = init_value;
-}
-size_t raftoral__run_objects__get_packed_size
-                     (const Raftoral__RunObjects *message)
-{
-  assert(message->base.descriptor == &raftoral__run_objects__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__run_objects__pack
-                     (const Raftoral__RunObjects *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__run_objects__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__run_objects__pack_to_buffer
-                     (const Raftoral__RunObjects *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__run_objects__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RunObjects *
        raftoral__run_objects__unpack
@@ -2794,40 +1005,11 @@ Raftoral__RunObjects *
      protobuf_c_message_unpack (&raftoral__run_objects__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__run_objects__free_unpacked
-                     (Raftoral__RunObjects *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__run_objects__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__next_run__init
                      (Raftoral__NextRun         *message)
 {
   static const Raftoral__NextRun init_value = RAFTORAL__NEXT_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__next_run__get_packed_size
-                     (const Raftoral__NextRun *message)
-{
-  assert(message->base.descriptor == &raftoral__next_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__next_run__pack
-                     (const Raftoral__NextRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__next_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__next_run__pack_to_buffer
-                     (const Raftoral__NextRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__next_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__NextRun *
        raftoral__next_run__unpack
@@ -2838,15 +1020,6 @@ Raftoral__NextRun *
   return (Raftoral__NextRun *)
      protobuf_c_message_unpack (&raftoral__next_run__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__next_run__free_unpacked
-                     (Raftoral__NextRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__next_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__workflow_checkpoint__search_attributes_entry__init
                      (Raftoral__WorkflowCheckpoint__SearchAttributesEntry         *message)
@@ -2860,26 +1033,6 @@ void   raftoral__workflow_checkpoint__init
   static const Raftoral__WorkflowCheckpoint init_value = RAFTORAL__WORKFLOW_CHECKPOINT__INIT;
   *message = init_value;
 }
-size_t raftoral__workflow_checkpoint__get_packed_size
-                     (const Raftoral__WorkflowCheckpoint *message)
-{
-  assert(message->base.descriptor == &raftoral__workflow_checkpoint__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__workflow_checkpoint__pack
-                     (const Raftoral__WorkflowCheckpoint *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__workflow_checkpoint__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__workflow_checkpoint__pack_to_buffer
-                     (const Raftoral__WorkflowCheckpoint *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__workflow_checkpoint__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__WorkflowCheckpoint *
        raftoral__workflow_checkpoint__unpack
                      (ProtobufCAllocator  *allocator,
@@ -2890,40 +1043,11 @@ Raftoral__WorkflowCheckpoint *
      protobuf_c_message_unpack (&raftoral__workflow_checkpoint__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__workflow_checkpoint__free_unpacked
-                     (Raftoral__WorkflowCheckpoint *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__workflow_checkpoint__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__emitted_batch__init
                      (Raftoral__EmittedBatch         *message)
 {
   static const Raftoral__EmittedBatch init_value = RAFTORAL__EMITTED_BATCH__INIT;
   *message = init_value;
-}
-size_t raftoral__emitted_batch__get_packed_size
-                     (const Raftoral__EmittedBatch *message)
-{
-  assert(message->base.descriptor == &raftoral__emitted_batch__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__emitted_batch__pack
-                     (const Raftoral__EmittedBatch *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__emitted_batch__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__emitted_batch__pack_to_buffer
-                     (const Raftoral__EmittedBatch *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__emitted_batch__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__EmittedBatch *
        raftoral__emitted_batch__unpack
@@ -2935,40 +1059,11 @@ Raftoral__EmittedBatch *
      protobuf_c_message_unpack (&raftoral__emitted_batch__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__emitted_batch__free_unpacked
-                     (Raftoral__EmittedBatch *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__emitted_batch__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__step_slot__init
                      (Raftoral__StepSlot         *message)
 {
   static const Raftoral__StepSlot init_value = RAFTORAL__STEP_SLOT__INIT;
   *message = init_value;
-}
-size_t raftoral__step_slot__get_packed_size
-                     (const Raftoral__StepSlot *message)
-{
-  assert(message->base.descriptor == &raftoral__step_slot__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__step_slot__pack
-                     (const Raftoral__StepSlot *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__step_slot__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__step_slot__pack_to_buffer
-                     (const Raftoral__StepSlot *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__step_slot__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StepSlot *
        raftoral__step_slot__unpack
@@ -2980,40 +1075,11 @@ Raftoral__StepSlot *
      protobuf_c_message_unpack (&raftoral__step_slot__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__step_slot__free_unpacked
-                     (Raftoral__StepSlot *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__step_slot__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__call_marks__init
                      (Raftoral__CallMarks         *message)
 {
   static const Raftoral__CallMarks init_value = RAFTORAL__CALL_MARKS__INIT;
   *message = init_value;
-}
-size_t raftoral__call_marks__get_packed_size
-                     (const Raftoral__CallMarks *message)
-{
-  assert(message->base.descriptor == &raftoral__call_marks__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__call_marks__pack
-                     (const Raftoral__CallMarks *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__call_marks__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__call_marks__pack_to_buffer
-                     (const Raftoral__CallMarks *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__call_marks__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CallMarks *
        raftoral__call_marks__unpack
@@ -3025,40 +1091,11 @@ Raftoral__CallMarks *
      protobuf_c_message_unpack (&raftoral__call_marks__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__call_marks__free_unpacked
-                     (Raftoral__CallMarks *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__call_marks__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__step_exhaustion__init
                      (Raftoral__StepExhaustion         *message)
 {
   static const Raftoral__StepExhaustion init_value = RAFTORAL__STEP_EXHAUSTION__INIT;
   *message = init_value;
-}
-size_t raftoral__step_exhaustion__get_packed_size
-                     (const Raftoral__StepExhaustion *message)
-{
-  assert(message->base.descriptor == &raftoral__step_exhaustion__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__step_exhaustion__pack
-                     (const Raftoral__StepExhaustion *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__step_exhaustion__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__step_exhaustion__pack_to_buffer
-                     (const Raftoral__StepExhaustion *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__step_exhaustion__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StepExhaustion *
        raftoral__step_exhaustion__unpack
@@ -3070,40 +1107,11 @@ Raftoral__StepExhaustion *
      protobuf_c_message_unpack (&raftoral__step_exhaustion__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__step_exhaustion__free_unpacked
-                     (Raftoral__StepExhaustion *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__step_exhaustion__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__owner_change__init
                      (Raftoral__OwnerChange         *message)
 {
   static const Raftoral__OwnerChange init_value = RAFTORAL__OWNER_CHANGE__INIT;
   *message = init_value;
-}
-size_t raftoral__owner_change__get_packed_size
-                     (const Raftoral__OwnerChange *message)
-{
-  assert(message->base.descriptor == &raftoral__owner_change__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__owner_change__pack
-                     (const Raftoral__OwnerChange *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__owner_change__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__owner_change__pack_to_buffer
-                     (const Raftoral__OwnerChange *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__owner_change__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__OwnerChange *
        raftoral__owner_change__unpack
@@ -3115,40 +1123,11 @@ Raftoral__OwnerChange *
      protobuf_c_message_unpack (&raftoral__owner_change__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__owner_change__free_unpacked
-                     (Raftoral__OwnerChange *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__owner_change__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__timer_start__init
                      (Raftoral__TimerStart         *message)
 {
   static const Raftoral__TimerStart init_value = RAFTORAL__TIMER_START__INIT;
   *message = init_value;
-}
-size_t raftoral__timer_start__get_packed_size
-                     (const Raftoral__TimerStart *message)
-{
-  assert(message->base.descriptor == &raftoral__timer_start__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__timer_start__pack
-                     (const Raftoral__TimerStart *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__timer_start__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__timer_start__pack_to_buffer
-                     (const Raftoral__TimerStart *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__timer_start__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__TimerStart *
        raftoral__timer_start__unpack
@@ -3160,40 +1139,11 @@ Raftoral__TimerStart *
      protobuf_c_message_unpack (&raftoral__timer_start__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__timer_start__free_unpacked
-                     (Raftoral__TimerStart *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__timer_start__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__timer_fire__init
                      (Raftoral__TimerFire         *message)
 {
   static const Raftoral__TimerFire init_value = RAFTORAL__TIMER_FIRE__INIT;
   *message = init_value;
-}
-size_t raftoral__timer_fire__get_packed_size
-                     (const Raftoral__TimerFire *message)
-{
-  assert(message->base.descriptor == &raftoral__timer_fire__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__timer_fire__pack
-                     (const Raftoral__TimerFire *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__timer_fire__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__timer_fire__pack_to_buffer
-                     (const Raftoral__TimerFire *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__timer_fire__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__TimerFire *
        raftoral__timer_fire__unpack
@@ -3205,40 +1155,11 @@ Raftoral__TimerFire *
      protobuf_c_message_unpack (&raftoral__timer_fire__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__timer_fire__free_unpacked
-                     (Raftoral__TimerFire *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__timer_fire__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__signal_wait__init
                      (Raftoral__SignalWait         *message)
 {
   static const Raftoral__SignalWait init_value = RAFTORAL__SIGNAL_WAIT__INIT;
   *message = init_value;
-}
-size_t raftoral__signal_wait__get_packed_size
-                     (const Raftoral__SignalWait *message)
-{
-  assert(message->base.descriptor == &raftoral__signal_wait__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__signal_wait__pack
-                     (const Raftoral__SignalWait *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__signal_wait__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__signal_wait__pack_to_buffer
-                     (const Raftoral__SignalWait *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__signal_wait__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SignalWait *
        raftoral__signal_wait__unpack
@@ -3250,40 +1171,11 @@ Raftoral__SignalWait *
      protobuf_c_message_unpack (&raftoral__signal_wait__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__signal_wait__free_unpacked
-                     (Raftoral__SignalWait *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__signal_wait__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__update_verdict__init
                      (Raftoral__UpdateVerdict         *message)
 {
   static const Raftoral__UpdateVerdict init_value = RAFTORAL__UPDATE_VERDICT__INIT;
   *message = init_value;
-}
-size_t raftoral__update_verdict__get_packed_size
-                     (const Raftoral__UpdateVerdict *message)
-{
-  assert(message->base.descriptor == &raftoral__update_verdict__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__update_verdict__pack
-                     (const Raftoral__UpdateVerdict *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__update_verdict__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__update_verdict__pack_to_buffer
-                     (const Raftoral__UpdateVerdict *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__update_verdict__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__UpdateVerdict *
        raftoral__update_verdict__unpack
@@ -3295,40 +1187,11 @@ Raftoral__UpdateVerdict *
      protobuf_c_message_unpack (&raftoral__update_verdict__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__update_verdict__free_unpacked
-                     (Raftoral__UpdateVerdict *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__update_verdict__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__delegation__init
                      (Raftoral__Delegation         *message)
 {
   static const Raftoral__Delegation init_value = RAFTORAL__DELEGATION__INIT;
   *message = init_value;
-}
-size_t raftoral__delegation__get_packed_size
-                     (const Raftoral__Delegation *message)
-{
-  assert(message->base.descriptor == &raftoral__delegation__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__delegation__pack
-                     (const Raftoral__Delegation *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__delegation__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__delegation__pack_to_buffer
-                     (const Raftoral__Delegation *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__delegation__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Delegation *
        raftoral__delegation__unpack
@@ -3340,40 +1203,11 @@ Raftoral__Delegation *
      protobuf_c_message_unpack (&raftoral__delegation__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__delegation__free_unpacked
-                     (Raftoral__Delegation *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__delegation__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__run_stall__init
                      (Raftoral__RunStall         *message)
 {
   static const Raftoral__RunStall init_value = RAFTORAL__RUN_STALL__INIT;
   *message = init_value;
-}
-size_t raftoral__run_stall__get_packed_size
-                     (const Raftoral__RunStall *message)
-{
-  assert(message->base.descriptor == &raftoral__run_stall__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__run_stall__pack
-                     (const Raftoral__RunStall *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__run_stall__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__run_stall__pack_to_buffer
-                     (const Raftoral__RunStall *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__run_stall__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RunStall *
        raftoral__run_stall__unpack
@@ -3385,40 +1219,11 @@ Raftoral__RunStall *
      protobuf_c_message_unpack (&raftoral__run_stall__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__run_stall__free_unpacked
-                     (Raftoral__RunStall *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__run_stall__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__group_settings__init
                      (Raftoral__GroupSettings         *message)
 {
   static const Raftoral__GroupSettings init_value = RAFTORAL__GROUP_SETTINGS__INIT;
   *message = init_value;
-}
-size_t raftoral__group_settings__get_packed_size
-                     (const Raftoral__GroupSettings *message)
-{
-  assert(message->base.descriptor == &raftoral__group_settings__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__group_settings__pack
-                     (const Raftoral__GroupSettings *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__group_settings__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__group_settings__pack_to_buffer
-                     (const Raftoral__GroupSettings *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__group_settings__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GroupSettings *
        raftoral__group_settings__unpack
@@ -3430,40 +1235,11 @@ Raftoral__GroupSettings *
      protobuf_c_message_unpack (&raftoral__group_settings__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__group_settings__free_unpacked
-                     (Raftoral__GroupSettings *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__group_settings__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__payload__init
                      (Raftoral__Payload         *message)
 {
   static const Raftoral__Payload init_value = RAFTORAL__PAYLOAD__INIT;
   *message = init_value;
-}
-size_t raftoral__payload__get_packed_size
-                     (const Raftoral__Payload *message)
-{
-  assert(message->base.descriptor == &raftoral__payload__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__payload__pack
-                     (const Raftoral__Payload *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__payload__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__payload__pack_to_buffer
-                     (const Raftoral__Payload *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__payload__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__Payload *
        raftoral__payload__unpack
@@ -3475,40 +1251,11 @@ Raftoral__Payload *
      protobuf_c_message_unpack (&raftoral__payload__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__payload__free_unpacked
-                     (Raftoral__Payload *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__payload__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__start_workflow_request__init
                      (Raftoral__StartWorkflowRequest         *message)
 {
   static const Raftoral__StartWorkflowRequest init_value = RAFTORAL__START_WORKFLOW_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__start_workflow_request__get_packed_size
-                     (const Raftoral__StartWorkflowRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__start_workflow_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__start_workflow_request__pack
-                     (const Raftoral__StartWorkflowRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__start_workflow_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__start_workflow_request__pack_to_buffer
-                     (const Raftoral__StartWorkflowRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__start_workflow_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StartWorkflowRequest *
        raftoral__start_workflow_request__unpack
@@ -3519,15 +1266,6 @@ Raftoral__StartWorkflowRequest *
   return (Raftoral__StartWorkflowRequest *)
      protobuf_c_message_unpack (&raftoral__start_workflow_request__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__start_workflow_request__free_unpacked
-                     (Raftoral__StartWorkflowRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__start_workflow_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__run_options__memo_entry__init
                      (Raftoral__RunOptions__MemoEntry         *message)
@@ -3547,26 +1285,6 @@ void   raftoral__run_options__init
   static const Raftoral__RunOptions init_value = RAFTORAL__RUN_OPTIONS__INIT;
   *message = init_value;
 }
-size_t raftoral__run_options__get_packed_size
-                     (const Raftoral__RunOptions *message)
-{
-  assert(message->base.descriptor == &raftoral__run_options__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__run_options__pack
-                     (const Raftoral__RunOptions *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__run_options__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__run_options__pack_to_buffer
-                     (const Raftoral__RunOptions *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__run_options__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__RunOptions *
        raftoral__run_options__unpack
                      (ProtobufCAllocator  *allocator,
@@ -3577,40 +1295,11 @@ Raftoral__RunOptions *
      protobuf_c_message_unpack (&raftoral__run_options__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__run_options__free_unpacked
-                     (Raftoral__RunOptions *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__run_options__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__start_workflow_response__init
                      (Raftoral__StartWorkflowResponse         *message)
 {
   static const Raftoral__StartWorkflowResponse init_value = RAFTORAL__START_WORKFLOW_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__start_workflow_response__get_packed_size
-                     (const Raftoral__StartWorkflowResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__start_workflow_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__start_workflow_response__pack
-                     (const Raftoral__StartWorkflowResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__start_workflow_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__start_workflow_response__pack_to_buffer
-                     (const Raftoral__StartWorkflowResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__start_workflow_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StartWorkflowResponse *
        raftoral__start_workflow_response__unpack
@@ -3622,40 +1311,11 @@ Raftoral__StartWorkflowResponse *
      protobuf_c_message_unpack (&raftoral__start_workflow_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__start_workflow_response__free_unpacked
-                     (Raftoral__StartWorkflowResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__start_workflow_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_workflow_result_request__init
                      (Raftoral__GetWorkflowResultRequest         *message)
 {
   static const Raftoral__GetWorkflowResultRequest init_value = RAFTORAL__GET_WORKFLOW_RESULT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_workflow_result_request__get_packed_size
-                     (const Raftoral__GetWorkflowResultRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_workflow_result_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_workflow_result_request__pack
-                     (const Raftoral__GetWorkflowResultRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_workflow_result_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_workflow_result_request__pack_to_buffer
-                     (const Raftoral__GetWorkflowResultRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_workflow_result_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetWorkflowResultRequest *
        raftoral__get_workflow_result_request__unpack
@@ -3667,40 +1327,11 @@ Raftoral__GetWorkflowResultRequest *
      protobuf_c_message_unpack (&raftoral__get_workflow_result_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_workflow_result_request__free_unpacked
-                     (Raftoral__GetWorkflowResultRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_workflow_result_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_workflow_result_response__init
                      (Raftoral__GetWorkflowResultResponse         *message)
 {
   static const Raftoral__GetWorkflowResultResponse init_value = RAFTORAL__GET_WORKFLOW_RESULT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_workflow_result_response__get_packed_size
-                     (const Raftoral__GetWorkflowResultResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_workflow_result_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_workflow_result_response__pack
-                     (const Raftoral__GetWorkflowResultResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_workflow_result_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_workflow_result_response__pack_to_buffer
-                     (const Raftoral__GetWorkflowResultResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_workflow_result_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetWorkflowResultResponse *
        raftoral__get_workflow_result_response__unpack
@@ -3712,40 +1343,11 @@ Raftoral__GetWorkflowResultResponse *
      protobuf_c_message_unpack (&raftoral__get_workflow_result_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_workflow_result_response__free_unpacked
-                     (Raftoral__GetWorkflowResultResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_workflow_result_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__describe_workflow_request__init
                      (Raftoral__DescribeWorkflowRequest         *message)
 {
   static const Raftoral__DescribeWorkflowRequest init_value = RAFTORAL__DESCRIBE_WORKFLOW_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__describe_workflow_request__get_packed_size
-                     (const Raftoral__DescribeWorkflowRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__describe_workflow_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__describe_workflow_request__pack
-                     (const Raftoral__DescribeWorkflowRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__describe_workflow_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__describe_workflow_request__pack_to_buffer
-                     (const Raftoral__DescribeWorkflowRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__describe_workflow_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DescribeWorkflowRequest *
        raftoral__describe_workflow_request__unpack
@@ -3757,40 +1359,11 @@ Raftoral__DescribeWorkflowRequest *
      protobuf_c_message_unpack (&raftoral__describe_workflow_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__describe_workflow_request__free_unpacked
-                     (Raftoral__DescribeWorkflowRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__describe_workflow_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__workflow_summary__init
                      (Raftoral__WorkflowSummary         *message)
 {
   static const Raftoral__WorkflowSummary init_value = RAFTORAL__WORKFLOW_SUMMARY__INIT;
   *message = init_value;
-}
-size_t raftoral__workflow_summary__get_packed_size
-                     (const Raftoral__WorkflowSummary *message)
-{
-  assert(message->base.descriptor == &raftoral__workflow_summary__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__workflow_summary__pack
-                     (const Raftoral__WorkflowSummary *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__workflow_summary__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__workflow_summary__pack_to_buffer
-                     (const Raftoral__WorkflowSummary *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__workflow_summary__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__WorkflowSummary *
        raftoral__workflow_summary__unpack
@@ -3802,40 +1375,11 @@ Raftoral__WorkflowSummary *
      protobuf_c_message_unpack (&raftoral__workflow_summary__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__workflow_summary__free_unpacked
-                     (Raftoral__WorkflowSummary *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__workflow_summary__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__checkpoint_summary__init
                      (Raftoral__CheckpointSummary         *message)
 {
   static const Raftoral__CheckpointSummary init_value = RAFTORAL__CHECKPOINT_SUMMARY__INIT;
   *message = init_value;
-}
-size_t raftoral__checkpoint_summary__get_packed_size
-                     (const Raftoral__CheckpointSummary *message)
-{
-  assert(message->base.descriptor == &raftoral__checkpoint_summary__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__checkpoint_summary__pack
-                     (const Raftoral__CheckpointSummary *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__checkpoint_summary__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__checkpoint_summary__pack_to_buffer
-                     (const Raftoral__CheckpointSummary *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__checkpoint_summary__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CheckpointSummary *
        raftoral__checkpoint_summary__unpack
@@ -3846,15 +1390,6 @@ Raftoral__CheckpointSummary *
   return (Raftoral__CheckpointSummary *)
      protobuf_c_message_unpack (&raftoral__checkpoint_summary__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__checkpoint_summary__free_unpacked
-                     (Raftoral__CheckpointSummary *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__checkpoint_summary__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__describe_workflow_response__memo_entry__init
                      (Raftoral__DescribeWorkflowResponse__MemoEntry         *message)
@@ -3874,26 +1409,6 @@ void   raftoral__describe_workflow_response__init
   static const Raftoral__DescribeWorkflowResponse init_value = RAFTORAL__DESCRIBE_WORKFLOW_RESPONSE__INIT;
   *message = init_value;
 }
-size_t raftoral__describe_workflow_response__get_packed_size
-                     (const Raftoral__DescribeWorkflowResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__describe_workflow_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__describe_workflow_response__pack
-                     (const Raftoral__DescribeWorkflowResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__describe_workflow_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__describe_workflow_response__pack_to_buffer
-                     (const Raftoral__DescribeWorkflowResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__describe_workflow_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__DescribeWorkflowResponse *
        raftoral__describe_workflow_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -3904,40 +1419,11 @@ Raftoral__DescribeWorkflowResponse *
      protobuf_c_message_unpack (&raftoral__describe_workflow_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__describe_workflow_response__free_unpacked
-                     (Raftoral__DescribeWorkflowResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__describe_workflow_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_workflows_request__init
                      (Raftoral__ListWorkflowsRequest         *message)
 {
   static const Raftoral__ListWorkflowsRequest init_value = RAFTORAL__LIST_WORKFLOWS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__list_workflows_request__get_packed_size
-                     (const Raftoral__ListWorkflowsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__list_workflows_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_workflows_request__pack
-                     (const Raftoral__ListWorkflowsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_workflows_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_workflows_request__pack_to_buffer
-                     (const Raftoral__ListWorkflowsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_workflows_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListWorkflowsRequest *
        raftoral__list_workflows_request__unpack
@@ -3949,40 +1435,11 @@ Raftoral__ListWorkflowsRequest *
      protobuf_c_message_unpack (&raftoral__list_workflows_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_workflows_request__free_unpacked
-                     (Raftoral__ListWorkflowsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_workflows_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_workflows_response__init
                      (Raftoral__ListWorkflowsResponse         *message)
 {
   static const Raftoral__ListWorkflowsResponse init_value = RAFTORAL__LIST_WORKFLOWS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__list_workflows_response__get_packed_size
-                     (const Raftoral__ListWorkflowsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__list_workflows_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_workflows_response__pack
-                     (const Raftoral__ListWorkflowsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_workflows_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_workflows_response__pack_to_buffer
-                     (const Raftoral__ListWorkflowsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_workflows_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListWorkflowsResponse *
        raftoral__list_workflows_response__unpack
@@ -3994,40 +1451,11 @@ Raftoral__ListWorkflowsResponse *
      protobuf_c_message_unpack (&raftoral__list_workflows_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_workflows_response__free_unpacked
-                     (Raftoral__ListWorkflowsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_workflows_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__workflow_count__init
                      (Raftoral__WorkflowCount         *message)
 {
   static const Raftoral__WorkflowCount init_value = RAFTORAL__WORKFLOW_COUNT__INIT;
   *message = init_value;
-}
-size_t raftoral__workflow_count__get_packed_size
-                     (const Raftoral__WorkflowCount *message)
-{
-  assert(message->base.descriptor == &raftoral__workflow_count__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__workflow_count__pack
-                     (const Raftoral__WorkflowCount *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__workflow_count__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__workflow_count__pack_to_buffer
-                     (const Raftoral__WorkflowCount *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__workflow_count__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__WorkflowCount *
        raftoral__workflow_count__unpack
@@ -4039,40 +1467,11 @@ Raftoral__WorkflowCount *
      protobuf_c_message_unpack (&raftoral__workflow_count__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__workflow_count__free_unpacked
-                     (Raftoral__WorkflowCount *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__workflow_count__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__terminate_workflow_request__init
                      (Raftoral__TerminateWorkflowRequest         *message)
 {
   static const Raftoral__TerminateWorkflowRequest init_value = RAFTORAL__TERMINATE_WORKFLOW_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__terminate_workflow_request__get_packed_size
-                     (const Raftoral__TerminateWorkflowRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__terminate_workflow_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__terminate_workflow_request__pack
-                     (const Raftoral__TerminateWorkflowRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__terminate_workflow_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__terminate_workflow_request__pack_to_buffer
-                     (const Raftoral__TerminateWorkflowRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__terminate_workflow_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__TerminateWorkflowRequest *
        raftoral__terminate_workflow_request__unpack
@@ -4084,40 +1483,11 @@ Raftoral__TerminateWorkflowRequest *
      protobuf_c_message_unpack (&raftoral__terminate_workflow_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__terminate_workflow_request__free_unpacked
-                     (Raftoral__TerminateWorkflowRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__terminate_workflow_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__terminate_workflow_response__init
                      (Raftoral__TerminateWorkflowResponse         *message)
 {
   static const Raftoral__TerminateWorkflowResponse init_value = RAFTORAL__TERMINATE_WORKFLOW_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__terminate_workflow_response__get_packed_size
-                     (const Raftoral__TerminateWorkflowResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__terminate_workflow_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__terminate_workflow_response__pack
-                     (const Raftoral__TerminateWorkflowResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__terminate_workflow_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__terminate_workflow_response__pack_to_buffer
-                     (const Raftoral__TerminateWorkflowResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__terminate_workflow_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__TerminateWorkflowResponse *
        raftoral__terminate_workflow_response__unpack
@@ -4129,40 +1499,11 @@ Raftoral__TerminateWorkflowResponse *
      protobuf_c_message_unpack (&raftoral__terminate_workflow_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__terminate_workflow_response__free_unpacked
-                     (Raftoral__TerminateWorkflowResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__terminate_workflow_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__delete_workflow_request__init
                      (Raftoral__DeleteWorkflowRequest         *message)
 {
   static const Raftoral__DeleteWorkflowRequest init_value = RAFTORAL__DELETE_WORKFLOW_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__delete_workflow_request__get_packed_size
-                     (const Raftoral__DeleteWorkflowRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__delete_workflow_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__delete_workflow_request__pack
-                     (const Raftoral__DeleteWorkflowRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__delete_workflow_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__delete_workflow_request__pack_to_buffer
-                     (const Raftoral__DeleteWorkflowRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__delete_workflow_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DeleteWorkflowRequest *
        raftoral__delete_workflow_request__unpack
@@ -4174,40 +1515,11 @@ Raftoral__DeleteWorkflowRequest *
      protobuf_c_message_unpack (&raftoral__delete_workflow_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__delete_workflow_request__free_unpacked
-                     (Raftoral__DeleteWorkflowRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__delete_workflow_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__delete_workflow_response__init
                      (Raftoral__DeleteWorkflowResponse         *message)
 {
   static const Raftoral__DeleteWorkflowResponse init_value = RAFTORAL__DELETE_WORKFLOW_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__delete_workflow_response__get_packed_size
-                     (const Raftoral__DeleteWorkflowResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__delete_workflow_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__delete_workflow_response__pack
-                     (const Raftoral__DeleteWorkflowResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__delete_workflow_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__delete_workflow_response__pack_to_buffer
-                     (const Raftoral__DeleteWorkflowResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__delete_workflow_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DeleteWorkflowResponse *
        raftoral__delete_workflow_response__unpack
@@ -4219,40 +1531,11 @@ Raftoral__DeleteWorkflowResponse *
      protobuf_c_message_unpack (&raftoral__delete_workflow_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__delete_workflow_response__free_unpacked
-                     (Raftoral__DeleteWorkflowResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__delete_workflow_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__running_limit__init
                      (Raftoral__RunningLimit         *message)
 {
   static const Raftoral__RunningLimit init_value = RAFTORAL__RUNNING_LIMIT__INIT;
   *message = init_value;
-}
-size_t raftoral__running_limit__get_packed_size
-                     (const Raftoral__RunningLimit *message)
-{
-  assert(message->base.descriptor == &raftoral__running_limit__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__running_limit__pack
-                     (const Raftoral__RunningLimit *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__running_limit__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__running_limit__pack_to_buffer
-                     (const Raftoral__RunningLimit *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__running_limit__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RunningLimit *
        raftoral__running_limit__unpack
@@ -4264,40 +1547,11 @@ Raftoral__RunningLimit *
      protobuf_c_message_unpack (&raftoral__running_limit__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__running_limit__free_unpacked
-                     (Raftoral__RunningLimit *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__running_limit__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__set_limit_request__init
                      (Raftoral__SetLimitRequest         *message)
 {
   static const Raftoral__SetLimitRequest init_value = RAFTORAL__SET_LIMIT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__set_limit_request__get_packed_size
-                     (const Raftoral__SetLimitRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__set_limit_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__set_limit_request__pack
-                     (const Raftoral__SetLimitRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__set_limit_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__set_limit_request__pack_to_buffer
-                     (const Raftoral__SetLimitRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__set_limit_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SetLimitRequest *
        raftoral__set_limit_request__unpack
@@ -4309,40 +1563,11 @@ Raftoral__SetLimitRequest *
      protobuf_c_message_unpack (&raftoral__set_limit_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__set_limit_request__free_unpacked
-                     (Raftoral__SetLimitRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__set_limit_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__set_limit_response__init
                      (Raftoral__SetLimitResponse         *message)
 {
   static const Raftoral__SetLimitResponse init_value = RAFTORAL__SET_LIMIT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__set_limit_response__get_packed_size
-                     (const Raftoral__SetLimitResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__set_limit_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__set_limit_response__pack
-                     (const Raftoral__SetLimitResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__set_limit_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__set_limit_response__pack_to_buffer
-                     (const Raftoral__SetLimitResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__set_limit_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SetLimitResponse *
        raftoral__set_limit_response__unpack
@@ -4354,40 +1579,11 @@ Raftoral__SetLimitResponse *
      protobuf_c_message_unpack (&raftoral__set_limit_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__set_limit_response__free_unpacked
-                     (Raftoral__SetLimitResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__set_limit_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__create_limit_request__init
                      (Raftoral__CreateLimitRequest         *message)
 {
   static const Raftoral__CreateLimitRequest init_value = RAFTORAL__CREATE_LIMIT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__create_limit_request__get_packed_size
-                     (const Raftoral__CreateLimitRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__create_limit_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__create_limit_request__pack
-                     (const Raftoral__CreateLimitRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__create_limit_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__create_limit_request__pack_to_buffer
-                     (const Raftoral__CreateLimitRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__create_limit_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CreateLimitRequest *
        raftoral__create_limit_request__unpack
@@ -4399,40 +1595,11 @@ Raftoral__CreateLimitRequest *
      protobuf_c_message_unpack (&raftoral__create_limit_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__create_limit_request__free_unpacked
-                     (Raftoral__CreateLimitRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__create_limit_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__create_limit_response__init
                      (Raftoral__CreateLimitResponse         *message)
 {
   static const Raftoral__CreateLimitResponse init_value = RAFTORAL__CREATE_LIMIT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__create_limit_response__get_packed_size
-                     (const Raftoral__CreateLimitResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__create_limit_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__create_limit_response__pack
-                     (const Raftoral__CreateLimitResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__create_limit_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__create_limit_response__pack_to_buffer
-                     (const Raftoral__CreateLimitResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__create_limit_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CreateLimitResponse *
        raftoral__create_limit_response__unpack
@@ -4444,40 +1611,11 @@ Raftoral__CreateLimitResponse *
      protobuf_c_message_unpack (&raftoral__create_limit_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__create_limit_response__free_unpacked
-                     (Raftoral__CreateLimitResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__create_limit_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__create_rate_request__init
                      (Raftoral__CreateRateRequest         *message)
 {
   static const Raftoral__CreateRateRequest init_value = RAFTORAL__CREATE_RATE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__create_rate_request__get_packed_size
-                     (const Raftoral__CreateRateRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__create_rate_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__create_rate_request__pack
-                     (const Raftoral__CreateRateRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__create_rate_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__create_rate_request__pack_to_buffer
-                     (const Raftoral__CreateRateRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__create_rate_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CreateRateRequest *
        raftoral__create_rate_request__unpack
@@ -4489,40 +1627,11 @@ Raftoral__CreateRateRequest *
      protobuf_c_message_unpack (&raftoral__create_rate_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__create_rate_request__free_unpacked
-                     (Raftoral__CreateRateRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__create_rate_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__create_rate_response__init
                      (Raftoral__CreateRateResponse         *message)
 {
   static const Raftoral__CreateRateResponse init_value = RAFTORAL__CREATE_RATE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__create_rate_response__get_packed_size
-                     (const Raftoral__CreateRateResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__create_rate_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__create_rate_response__pack
-                     (const Raftoral__CreateRateResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__create_rate_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__create_rate_response__pack_to_buffer
-                     (const Raftoral__CreateRateResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__create_rate_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CreateRateResponse *
        raftoral__create_rate_response__unpack
@@ -4534,40 +1643,11 @@ Raftoral__CreateRateResponse *
      protobuf_c_message_unpack (&raftoral__create_rate_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__create_rate_response__free_unpacked
-                     (Raftoral__CreateRateResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__create_rate_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__declared_limit__init
                      (Raftoral__DeclaredLimit         *message)
 {
   static const Raftoral__DeclaredLimit init_value = RAFTORAL__DECLARED_LIMIT__INIT;
   *message = init_value;
-}
-size_t raftoral__declared_limit__get_packed_size
-                     (const Raftoral__DeclaredLimit *message)
-{
-  assert(message->base.descriptor == &raftoral__declared_limit__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__declared_limit__pack
-                     (const Raftoral__DeclaredLimit *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__declared_limit__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__declared_limit__pack_to_buffer
-                     (const Raftoral__DeclaredLimit *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__declared_limit__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DeclaredLimit *
        raftoral__declared_limit__unpack
@@ -4579,40 +1659,11 @@ Raftoral__DeclaredLimit *
      protobuf_c_message_unpack (&raftoral__declared_limit__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__declared_limit__free_unpacked
-                     (Raftoral__DeclaredLimit *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__declared_limit__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__declare_request__init
                      (Raftoral__DeclareRequest         *message)
 {
   static const Raftoral__DeclareRequest init_value = RAFTORAL__DECLARE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__declare_request__get_packed_size
-                     (const Raftoral__DeclareRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__declare_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__declare_request__pack
-                     (const Raftoral__DeclareRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__declare_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__declare_request__pack_to_buffer
-                     (const Raftoral__DeclareRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__declare_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DeclareRequest *
        raftoral__declare_request__unpack
@@ -4624,40 +1675,11 @@ Raftoral__DeclareRequest *
      protobuf_c_message_unpack (&raftoral__declare_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__declare_request__free_unpacked
-                     (Raftoral__DeclareRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__declare_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__declared_schedule__init
                      (Raftoral__DeclaredSchedule         *message)
 {
   static const Raftoral__DeclaredSchedule init_value = RAFTORAL__DECLARED_SCHEDULE__INIT;
   *message = init_value;
-}
-size_t raftoral__declared_schedule__get_packed_size
-                     (const Raftoral__DeclaredSchedule *message)
-{
-  assert(message->base.descriptor == &raftoral__declared_schedule__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__declared_schedule__pack
-                     (const Raftoral__DeclaredSchedule *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__declared_schedule__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__declared_schedule__pack_to_buffer
-                     (const Raftoral__DeclaredSchedule *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__declared_schedule__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DeclaredSchedule *
        raftoral__declared_schedule__unpack
@@ -4669,40 +1691,11 @@ Raftoral__DeclaredSchedule *
      protobuf_c_message_unpack (&raftoral__declared_schedule__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__declared_schedule__free_unpacked
-                     (Raftoral__DeclaredSchedule *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__declared_schedule__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__declare_response__init
                      (Raftoral__DeclareResponse         *message)
 {
   static const Raftoral__DeclareResponse init_value = RAFTORAL__DECLARE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__declare_response__get_packed_size
-                     (const Raftoral__DeclareResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__declare_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__declare_response__pack
-                     (const Raftoral__DeclareResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__declare_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__declare_response__pack_to_buffer
-                     (const Raftoral__DeclareResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__declare_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DeclareResponse *
        raftoral__declare_response__unpack
@@ -4714,40 +1707,11 @@ Raftoral__DeclareResponse *
      protobuf_c_message_unpack (&raftoral__declare_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__declare_response__free_unpacked
-                     (Raftoral__DeclareResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__declare_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__lift_override_request__init
                      (Raftoral__LiftOverrideRequest         *message)
 {
   static const Raftoral__LiftOverrideRequest init_value = RAFTORAL__LIFT_OVERRIDE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__lift_override_request__get_packed_size
-                     (const Raftoral__LiftOverrideRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__lift_override_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__lift_override_request__pack
-                     (const Raftoral__LiftOverrideRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__lift_override_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__lift_override_request__pack_to_buffer
-                     (const Raftoral__LiftOverrideRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__lift_override_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__LiftOverrideRequest *
        raftoral__lift_override_request__unpack
@@ -4759,40 +1723,11 @@ Raftoral__LiftOverrideRequest *
      protobuf_c_message_unpack (&raftoral__lift_override_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__lift_override_request__free_unpacked
-                     (Raftoral__LiftOverrideRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__lift_override_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__lift_override_response__init
                      (Raftoral__LiftOverrideResponse         *message)
 {
   static const Raftoral__LiftOverrideResponse init_value = RAFTORAL__LIFT_OVERRIDE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__lift_override_response__get_packed_size
-                     (const Raftoral__LiftOverrideResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__lift_override_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__lift_override_response__pack
-                     (const Raftoral__LiftOverrideResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__lift_override_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__lift_override_response__pack_to_buffer
-                     (const Raftoral__LiftOverrideResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__lift_override_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__LiftOverrideResponse *
        raftoral__lift_override_response__unpack
@@ -4803,15 +1738,6 @@ Raftoral__LiftOverrideResponse *
   return (Raftoral__LiftOverrideResponse *)
      protobuf_c_message_unpack (&raftoral__lift_override_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__lift_override_response__free_unpacked
-                     (Raftoral__LiftOverrideResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__lift_override_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__set_namespace_limits_request__limits_entry__init
                      (Raftoral__SetNamespaceLimitsRequest__LimitsEntry         *message)
@@ -4825,26 +1751,6 @@ void   raftoral__set_namespace_limits_request__init
   static const Raftoral__SetNamespaceLimitsRequest init_value = RAFTORAL__SET_NAMESPACE_LIMITS_REQUEST__INIT;
   *message = init_value;
 }
-size_t raftoral__set_namespace_limits_request__get_packed_size
-                     (const Raftoral__SetNamespaceLimitsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__set_namespace_limits_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__set_namespace_limits_request__pack
-                     (const Raftoral__SetNamespaceLimitsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__set_namespace_limits_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__set_namespace_limits_request__pack_to_buffer
-                     (const Raftoral__SetNamespaceLimitsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__set_namespace_limits_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__SetNamespaceLimitsRequest *
        raftoral__set_namespace_limits_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -4855,40 +1761,11 @@ Raftoral__SetNamespaceLimitsRequest *
      protobuf_c_message_unpack (&raftoral__set_namespace_limits_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__set_namespace_limits_request__free_unpacked
-                     (Raftoral__SetNamespaceLimitsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__set_namespace_limits_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__set_namespace_limits_response__init
                      (Raftoral__SetNamespaceLimitsResponse         *message)
 {
   static const Raftoral__SetNamespaceLimitsResponse init_value = RAFTORAL__SET_NAMESPACE_LIMITS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__set_namespace_limits_response__get_packed_size
-                     (const Raftoral__SetNamespaceLimitsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__set_namespace_limits_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__set_namespace_limits_response__pack
-                     (const Raftoral__SetNamespaceLimitsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__set_namespace_limits_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__set_namespace_limits_response__pack_to_buffer
-                     (const Raftoral__SetNamespaceLimitsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__set_namespace_limits_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SetNamespaceLimitsResponse *
        raftoral__set_namespace_limits_response__unpack
@@ -4900,40 +1777,11 @@ Raftoral__SetNamespaceLimitsResponse *
      protobuf_c_message_unpack (&raftoral__set_namespace_limits_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__set_namespace_limits_response__free_unpacked
-                     (Raftoral__SetNamespaceLimitsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__set_namespace_limits_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_worker_limits_request__init
                      (Raftoral__GetWorkerLimitsRequest         *message)
 {
   static const Raftoral__GetWorkerLimitsRequest init_value = RAFTORAL__GET_WORKER_LIMITS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_worker_limits_request__get_packed_size
-                     (const Raftoral__GetWorkerLimitsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_worker_limits_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_worker_limits_request__pack
-                     (const Raftoral__GetWorkerLimitsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_worker_limits_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_worker_limits_request__pack_to_buffer
-                     (const Raftoral__GetWorkerLimitsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_worker_limits_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetWorkerLimitsRequest *
        raftoral__get_worker_limits_request__unpack
@@ -4945,40 +1793,11 @@ Raftoral__GetWorkerLimitsRequest *
      protobuf_c_message_unpack (&raftoral__get_worker_limits_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_worker_limits_request__free_unpacked
-                     (Raftoral__GetWorkerLimitsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_worker_limits_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_worker_limits_response__init
                      (Raftoral__GetWorkerLimitsResponse         *message)
 {
   static const Raftoral__GetWorkerLimitsResponse init_value = RAFTORAL__GET_WORKER_LIMITS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_worker_limits_response__get_packed_size
-                     (const Raftoral__GetWorkerLimitsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_worker_limits_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_worker_limits_response__pack
-                     (const Raftoral__GetWorkerLimitsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_worker_limits_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_worker_limits_response__pack_to_buffer
-                     (const Raftoral__GetWorkerLimitsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_worker_limits_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetWorkerLimitsResponse *
        raftoral__get_worker_limits_response__unpack
@@ -4990,40 +1809,11 @@ Raftoral__GetWorkerLimitsResponse *
      protobuf_c_message_unpack (&raftoral__get_worker_limits_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_worker_limits_response__free_unpacked
-                     (Raftoral__GetWorkerLimitsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_worker_limits_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_namespace_usage_request__init
                      (Raftoral__GetNamespaceUsageRequest         *message)
 {
   static const Raftoral__GetNamespaceUsageRequest init_value = RAFTORAL__GET_NAMESPACE_USAGE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_namespace_usage_request__get_packed_size
-                     (const Raftoral__GetNamespaceUsageRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_namespace_usage_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_namespace_usage_request__pack
-                     (const Raftoral__GetNamespaceUsageRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_namespace_usage_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_namespace_usage_request__pack_to_buffer
-                     (const Raftoral__GetNamespaceUsageRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_namespace_usage_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetNamespaceUsageRequest *
        raftoral__get_namespace_usage_request__unpack
@@ -5034,15 +1824,6 @@ Raftoral__GetNamespaceUsageRequest *
   return (Raftoral__GetNamespaceUsageRequest *)
      protobuf_c_message_unpack (&raftoral__get_namespace_usage_request__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__get_namespace_usage_request__free_unpacked
-                     (Raftoral__GetNamespaceUsageRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_namespace_usage_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__get_namespace_usage_response__limits_entry__init
                      (Raftoral__GetNamespaceUsageResponse__LimitsEntry         *message)
@@ -5056,26 +1837,6 @@ void   raftoral__get_namespace_usage_response__init
   static const Raftoral__GetNamespaceUsageResponse init_value = RAFTORAL__GET_NAMESPACE_USAGE_RESPONSE__INIT;
   *message = init_value;
 }
-size_t raftoral__get_namespace_usage_response__get_packed_size
-                     (const Raftoral__GetNamespaceUsageResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_namespace_usage_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_namespace_usage_response__pack
-                     (const Raftoral__GetNamespaceUsageResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_namespace_usage_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_namespace_usage_response__pack_to_buffer
-                     (const Raftoral__GetNamespaceUsageResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_namespace_usage_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__GetNamespaceUsageResponse *
        raftoral__get_namespace_usage_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -5086,40 +1847,11 @@ Raftoral__GetNamespaceUsageResponse *
      protobuf_c_message_unpack (&raftoral__get_namespace_usage_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_namespace_usage_response__free_unpacked
-                     (Raftoral__GetNamespaceUsageResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_namespace_usage_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_limits_request__init
                      (Raftoral__ListLimitsRequest         *message)
 {
   static const Raftoral__ListLimitsRequest init_value = RAFTORAL__LIST_LIMITS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__list_limits_request__get_packed_size
-                     (const Raftoral__ListLimitsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__list_limits_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_limits_request__pack
-                     (const Raftoral__ListLimitsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_limits_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_limits_request__pack_to_buffer
-                     (const Raftoral__ListLimitsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_limits_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListLimitsRequest *
        raftoral__list_limits_request__unpack
@@ -5131,40 +1863,11 @@ Raftoral__ListLimitsRequest *
      protobuf_c_message_unpack (&raftoral__list_limits_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_limits_request__free_unpacked
-                     (Raftoral__ListLimitsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_limits_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_limits_response__init
                      (Raftoral__ListLimitsResponse         *message)
 {
   static const Raftoral__ListLimitsResponse init_value = RAFTORAL__LIST_LIMITS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__list_limits_response__get_packed_size
-                     (const Raftoral__ListLimitsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__list_limits_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_limits_response__pack
-                     (const Raftoral__ListLimitsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_limits_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_limits_response__pack_to_buffer
-                     (const Raftoral__ListLimitsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_limits_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListLimitsResponse *
        raftoral__list_limits_response__unpack
@@ -5176,40 +1879,11 @@ Raftoral__ListLimitsResponse *
      protobuf_c_message_unpack (&raftoral__list_limits_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_limits_response__free_unpacked
-                     (Raftoral__ListLimitsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_limits_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__limit_usage__init
                      (Raftoral__LimitUsage         *message)
 {
   static const Raftoral__LimitUsage init_value = RAFTORAL__LIMIT_USAGE__INIT;
   *message = init_value;
-}
-size_t raftoral__limit_usage__get_packed_size
-                     (const Raftoral__LimitUsage *message)
-{
-  assert(message->base.descriptor == &raftoral__limit_usage__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__limit_usage__pack
-                     (const Raftoral__LimitUsage *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__limit_usage__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__limit_usage__pack_to_buffer
-                     (const Raftoral__LimitUsage *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__limit_usage__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__LimitUsage *
        raftoral__limit_usage__unpack
@@ -5221,40 +1895,11 @@ Raftoral__LimitUsage *
      protobuf_c_message_unpack (&raftoral__limit_usage__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__limit_usage__free_unpacked
-                     (Raftoral__LimitUsage *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__limit_usage__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__signal_workflow_request__init
                      (Raftoral__SignalWorkflowRequest         *message)
 {
   static const Raftoral__SignalWorkflowRequest init_value = RAFTORAL__SIGNAL_WORKFLOW_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__signal_workflow_request__get_packed_size
-                     (const Raftoral__SignalWorkflowRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__signal_workflow_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__signal_workflow_request__pack
-                     (const Raftoral__SignalWorkflowRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__signal_workflow_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__signal_workflow_request__pack_to_buffer
-                     (const Raftoral__SignalWorkflowRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__signal_workflow_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SignalWorkflowRequest *
        raftoral__signal_workflow_request__unpack
@@ -5266,40 +1911,11 @@ Raftoral__SignalWorkflowRequest *
      protobuf_c_message_unpack (&raftoral__signal_workflow_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__signal_workflow_request__free_unpacked
-                     (Raftoral__SignalWorkflowRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__signal_workflow_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__signal_workflow_response__init
                      (Raftoral__SignalWorkflowResponse         *message)
 {
   static const Raftoral__SignalWorkflowResponse init_value = RAFTORAL__SIGNAL_WORKFLOW_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__signal_workflow_response__get_packed_size
-                     (const Raftoral__SignalWorkflowResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__signal_workflow_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__signal_workflow_response__pack
-                     (const Raftoral__SignalWorkflowResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__signal_workflow_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__signal_workflow_response__pack_to_buffer
-                     (const Raftoral__SignalWorkflowResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__signal_workflow_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SignalWorkflowResponse *
        raftoral__signal_workflow_response__unpack
@@ -5311,40 +1927,11 @@ Raftoral__SignalWorkflowResponse *
      protobuf_c_message_unpack (&raftoral__signal_workflow_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__signal_workflow_response__free_unpacked
-                     (Raftoral__SignalWorkflowResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__signal_workflow_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__cancel_workflow_request__init
                      (Raftoral__CancelWorkflowRequest         *message)
 {
   static const Raftoral__CancelWorkflowRequest init_value = RAFTORAL__CANCEL_WORKFLOW_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__cancel_workflow_request__get_packed_size
-                     (const Raftoral__CancelWorkflowRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__cancel_workflow_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__cancel_workflow_request__pack
-                     (const Raftoral__CancelWorkflowRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__cancel_workflow_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__cancel_workflow_request__pack_to_buffer
-                     (const Raftoral__CancelWorkflowRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__cancel_workflow_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CancelWorkflowRequest *
        raftoral__cancel_workflow_request__unpack
@@ -5356,40 +1943,11 @@ Raftoral__CancelWorkflowRequest *
      protobuf_c_message_unpack (&raftoral__cancel_workflow_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__cancel_workflow_request__free_unpacked
-                     (Raftoral__CancelWorkflowRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__cancel_workflow_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__cancel_workflow_response__init
                      (Raftoral__CancelWorkflowResponse         *message)
 {
   static const Raftoral__CancelWorkflowResponse init_value = RAFTORAL__CANCEL_WORKFLOW_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__cancel_workflow_response__get_packed_size
-                     (const Raftoral__CancelWorkflowResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__cancel_workflow_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__cancel_workflow_response__pack
-                     (const Raftoral__CancelWorkflowResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__cancel_workflow_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__cancel_workflow_response__pack_to_buffer
-                     (const Raftoral__CancelWorkflowResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__cancel_workflow_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CancelWorkflowResponse *
        raftoral__cancel_workflow_response__unpack
@@ -5401,40 +1959,11 @@ Raftoral__CancelWorkflowResponse *
      protobuf_c_message_unpack (&raftoral__cancel_workflow_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__cancel_workflow_response__free_unpacked
-                     (Raftoral__CancelWorkflowResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__cancel_workflow_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_workflow_progress_request__init
                      (Raftoral__GetWorkflowProgressRequest         *message)
 {
   static const Raftoral__GetWorkflowProgressRequest init_value = RAFTORAL__GET_WORKFLOW_PROGRESS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_workflow_progress_request__get_packed_size
-                     (const Raftoral__GetWorkflowProgressRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_workflow_progress_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_workflow_progress_request__pack
-                     (const Raftoral__GetWorkflowProgressRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_workflow_progress_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_workflow_progress_request__pack_to_buffer
-                     (const Raftoral__GetWorkflowProgressRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_workflow_progress_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetWorkflowProgressRequest *
        raftoral__get_workflow_progress_request__unpack
@@ -5446,40 +1975,11 @@ Raftoral__GetWorkflowProgressRequest *
      protobuf_c_message_unpack (&raftoral__get_workflow_progress_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_workflow_progress_request__free_unpacked
-                     (Raftoral__GetWorkflowProgressRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_workflow_progress_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_workflow_progress_response__init
                      (Raftoral__GetWorkflowProgressResponse         *message)
 {
   static const Raftoral__GetWorkflowProgressResponse init_value = RAFTORAL__GET_WORKFLOW_PROGRESS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_workflow_progress_response__get_packed_size
-                     (const Raftoral__GetWorkflowProgressResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_workflow_progress_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_workflow_progress_response__pack
-                     (const Raftoral__GetWorkflowProgressResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_workflow_progress_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_workflow_progress_response__pack_to_buffer
-                     (const Raftoral__GetWorkflowProgressResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_workflow_progress_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetWorkflowProgressResponse *
        raftoral__get_workflow_progress_response__unpack
@@ -5491,40 +1991,11 @@ Raftoral__GetWorkflowProgressResponse *
      protobuf_c_message_unpack (&raftoral__get_workflow_progress_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_workflow_progress_response__free_unpacked
-                     (Raftoral__GetWorkflowProgressResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_workflow_progress_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__query_workflow_request__init
                      (Raftoral__QueryWorkflowRequest         *message)
 {
   static const Raftoral__QueryWorkflowRequest init_value = RAFTORAL__QUERY_WORKFLOW_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__query_workflow_request__get_packed_size
-                     (const Raftoral__QueryWorkflowRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__query_workflow_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__query_workflow_request__pack
-                     (const Raftoral__QueryWorkflowRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__query_workflow_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__query_workflow_request__pack_to_buffer
-                     (const Raftoral__QueryWorkflowRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__query_workflow_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__QueryWorkflowRequest *
        raftoral__query_workflow_request__unpack
@@ -5536,40 +2007,11 @@ Raftoral__QueryWorkflowRequest *
      protobuf_c_message_unpack (&raftoral__query_workflow_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__query_workflow_request__free_unpacked
-                     (Raftoral__QueryWorkflowRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__query_workflow_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__query_workflow_response__init
                      (Raftoral__QueryWorkflowResponse         *message)
 {
   static const Raftoral__QueryWorkflowResponse init_value = RAFTORAL__QUERY_WORKFLOW_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__query_workflow_response__get_packed_size
-                     (const Raftoral__QueryWorkflowResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__query_workflow_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__query_workflow_response__pack
-                     (const Raftoral__QueryWorkflowResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__query_workflow_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__query_workflow_response__pack_to_buffer
-                     (const Raftoral__QueryWorkflowResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__query_workflow_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__QueryWorkflowResponse *
        raftoral__query_workflow_response__unpack
@@ -5581,40 +2023,11 @@ Raftoral__QueryWorkflowResponse *
      protobuf_c_message_unpack (&raftoral__query_workflow_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__query_workflow_response__free_unpacked
-                     (Raftoral__QueryWorkflowResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__query_workflow_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__update_workflow_request__init
                      (Raftoral__UpdateWorkflowRequest         *message)
 {
   static const Raftoral__UpdateWorkflowRequest init_value = RAFTORAL__UPDATE_WORKFLOW_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__update_workflow_request__get_packed_size
-                     (const Raftoral__UpdateWorkflowRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__update_workflow_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__update_workflow_request__pack
-                     (const Raftoral__UpdateWorkflowRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__update_workflow_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__update_workflow_request__pack_to_buffer
-                     (const Raftoral__UpdateWorkflowRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__update_workflow_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__UpdateWorkflowRequest *
        raftoral__update_workflow_request__unpack
@@ -5626,40 +2039,11 @@ Raftoral__UpdateWorkflowRequest *
      protobuf_c_message_unpack (&raftoral__update_workflow_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__update_workflow_request__free_unpacked
-                     (Raftoral__UpdateWorkflowRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__update_workflow_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__update_workflow_response__init
                      (Raftoral__UpdateWorkflowResponse         *message)
 {
   static const Raftoral__UpdateWorkflowResponse init_value = RAFTORAL__UPDATE_WORKFLOW_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__update_workflow_response__get_packed_size
-                     (const Raftoral__UpdateWorkflowResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__update_workflow_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__update_workflow_response__pack
-                     (const Raftoral__UpdateWorkflowResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__update_workflow_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__update_workflow_response__pack_to_buffer
-                     (const Raftoral__UpdateWorkflowResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__update_workflow_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__UpdateWorkflowResponse *
        raftoral__update_workflow_response__unpack
@@ -5671,40 +2055,11 @@ Raftoral__UpdateWorkflowResponse *
      protobuf_c_message_unpack (&raftoral__update_workflow_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__update_workflow_response__free_unpacked
-                     (Raftoral__UpdateWorkflowResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__update_workflow_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__put_request__init
                      (Raftoral__PutRequest         *message)
 {
   static const Raftoral__PutRequest init_value = RAFTORAL__PUT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__put_request__get_packed_size
-                     (const Raftoral__PutRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__put_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__put_request__pack
-                     (const Raftoral__PutRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__put_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__put_request__pack_to_buffer
-                     (const Raftoral__PutRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__put_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PutRequest *
        raftoral__put_request__unpack
@@ -5716,40 +2071,11 @@ Raftoral__PutRequest *
      protobuf_c_message_unpack (&raftoral__put_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__put_request__free_unpacked
-                     (Raftoral__PutRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__put_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__put_response__init
                      (Raftoral__PutResponse         *message)
 {
   static const Raftoral__PutResponse init_value = RAFTORAL__PUT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__put_response__get_packed_size
-                     (const Raftoral__PutResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__put_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__put_response__pack
-                     (const Raftoral__PutResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__put_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__put_response__pack_to_buffer
-                     (const Raftoral__PutResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__put_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PutResponse *
        raftoral__put_response__unpack
@@ -5761,40 +2087,11 @@ Raftoral__PutResponse *
      protobuf_c_message_unpack (&raftoral__put_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__put_response__free_unpacked
-                     (Raftoral__PutResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__put_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_request__init
                      (Raftoral__GetRequest         *message)
 {
   static const Raftoral__GetRequest init_value = RAFTORAL__GET_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_request__get_packed_size
-                     (const Raftoral__GetRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_request__pack
-                     (const Raftoral__GetRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_request__pack_to_buffer
-                     (const Raftoral__GetRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetRequest *
        raftoral__get_request__unpack
@@ -5806,40 +2103,11 @@ Raftoral__GetRequest *
      protobuf_c_message_unpack (&raftoral__get_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_request__free_unpacked
-                     (Raftoral__GetRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_response__init
                      (Raftoral__GetResponse         *message)
 {
   static const Raftoral__GetResponse init_value = RAFTORAL__GET_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_response__get_packed_size
-                     (const Raftoral__GetResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_response__pack
-                     (const Raftoral__GetResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_response__pack_to_buffer
-                     (const Raftoral__GetResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetResponse *
        raftoral__get_response__unpack
@@ -5851,40 +2119,11 @@ Raftoral__GetResponse *
      protobuf_c_message_unpack (&raftoral__get_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_response__free_unpacked
-                     (Raftoral__GetResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__compare_and_swap_request__init
                      (Raftoral__CompareAndSwapRequest         *message)
 {
   static const Raftoral__CompareAndSwapRequest init_value = RAFTORAL__COMPARE_AND_SWAP_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__compare_and_swap_request__get_packed_size
-                     (const Raftoral__CompareAndSwapRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__compare_and_swap_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__compare_and_swap_request__pack
-                     (const Raftoral__CompareAndSwapRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__compare_and_swap_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__compare_and_swap_request__pack_to_buffer
-                     (const Raftoral__CompareAndSwapRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__compare_and_swap_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CompareAndSwapRequest *
        raftoral__compare_and_swap_request__unpack
@@ -5896,40 +2135,11 @@ Raftoral__CompareAndSwapRequest *
      protobuf_c_message_unpack (&raftoral__compare_and_swap_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__compare_and_swap_request__free_unpacked
-                     (Raftoral__CompareAndSwapRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__compare_and_swap_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__compare_and_swap_response__init
                      (Raftoral__CompareAndSwapResponse         *message)
 {
   static const Raftoral__CompareAndSwapResponse init_value = RAFTORAL__COMPARE_AND_SWAP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__compare_and_swap_response__get_packed_size
-                     (const Raftoral__CompareAndSwapResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__compare_and_swap_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__compare_and_swap_response__pack
-                     (const Raftoral__CompareAndSwapResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__compare_and_swap_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__compare_and_swap_response__pack_to_buffer
-                     (const Raftoral__CompareAndSwapResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__compare_and_swap_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CompareAndSwapResponse *
        raftoral__compare_and_swap_response__unpack
@@ -5941,40 +2151,11 @@ Raftoral__CompareAndSwapResponse *
      protobuf_c_message_unpack (&raftoral__compare_and_swap_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__compare_and_swap_response__free_unpacked
-                     (Raftoral__CompareAndSwapResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__compare_and_swap_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__delete_request__init
                      (Raftoral__DeleteRequest         *message)
 {
   static const Raftoral__DeleteRequest init_value = RAFTORAL__DELETE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__delete_request__get_packed_size
-                     (const Raftoral__DeleteRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__delete_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__delete_request__pack
-                     (const Raftoral__DeleteRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__delete_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__delete_request__pack_to_buffer
-                     (const Raftoral__DeleteRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__delete_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DeleteRequest *
        raftoral__delete_request__unpack
@@ -5986,40 +2167,11 @@ Raftoral__DeleteRequest *
      protobuf_c_message_unpack (&raftoral__delete_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__delete_request__free_unpacked
-                     (Raftoral__DeleteRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__delete_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__delete_response__init
                      (Raftoral__DeleteResponse         *message)
 {
   static const Raftoral__DeleteResponse init_value = RAFTORAL__DELETE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__delete_response__get_packed_size
-                     (const Raftoral__DeleteResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__delete_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__delete_response__pack
-                     (const Raftoral__DeleteResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__delete_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__delete_response__pack_to_buffer
-                     (const Raftoral__DeleteResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__delete_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DeleteResponse *
        raftoral__delete_response__unpack
@@ -6031,40 +2183,11 @@ Raftoral__DeleteResponse *
      protobuf_c_message_unpack (&raftoral__delete_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__delete_response__free_unpacked
-                     (Raftoral__DeleteResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__delete_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__demand_image_request__init
                      (Raftoral__DemandImageRequest         *message)
 {
   static const Raftoral__DemandImageRequest init_value = RAFTORAL__DEMAND_IMAGE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__demand_image_request__get_packed_size
-                     (const Raftoral__DemandImageRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__demand_image_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__demand_image_request__pack
-                     (const Raftoral__DemandImageRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__demand_image_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__demand_image_request__pack_to_buffer
-                     (const Raftoral__DemandImageRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__demand_image_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DemandImageRequest *
        raftoral__demand_image_request__unpack
@@ -6076,40 +2199,11 @@ Raftoral__DemandImageRequest *
      protobuf_c_message_unpack (&raftoral__demand_image_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__demand_image_request__free_unpacked
-                     (Raftoral__DemandImageRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__demand_image_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__demand_image_response__init
                      (Raftoral__DemandImageResponse         *message)
 {
   static const Raftoral__DemandImageResponse init_value = RAFTORAL__DEMAND_IMAGE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__demand_image_response__get_packed_size
-                     (const Raftoral__DemandImageResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__demand_image_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__demand_image_response__pack
-                     (const Raftoral__DemandImageResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__demand_image_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__demand_image_response__pack_to_buffer
-                     (const Raftoral__DemandImageResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__demand_image_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DemandImageResponse *
        raftoral__demand_image_response__unpack
@@ -6121,40 +2215,11 @@ Raftoral__DemandImageResponse *
      protobuf_c_message_unpack (&raftoral__demand_image_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__demand_image_response__free_unpacked
-                     (Raftoral__DemandImageResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__demand_image_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__stop_cluster_request__init
                      (Raftoral__StopClusterRequest         *message)
 {
   static const Raftoral__StopClusterRequest init_value = RAFTORAL__STOP_CLUSTER_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__stop_cluster_request__get_packed_size
-                     (const Raftoral__StopClusterRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__stop_cluster_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__stop_cluster_request__pack
-                     (const Raftoral__StopClusterRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__stop_cluster_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__stop_cluster_request__pack_to_buffer
-                     (const Raftoral__StopClusterRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__stop_cluster_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StopClusterRequest *
        raftoral__stop_cluster_request__unpack
@@ -6166,40 +2231,11 @@ Raftoral__StopClusterRequest *
      protobuf_c_message_unpack (&raftoral__stop_cluster_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__stop_cluster_request__free_unpacked
-                     (Raftoral__StopClusterRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__stop_cluster_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__stop_cluster_response__init
                      (Raftoral__StopClusterResponse         *message)
 {
   static const Raftoral__StopClusterResponse init_value = RAFTORAL__STOP_CLUSTER_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__stop_cluster_response__get_packed_size
-                     (const Raftoral__StopClusterResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__stop_cluster_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__stop_cluster_response__pack
-                     (const Raftoral__StopClusterResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__stop_cluster_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__stop_cluster_response__pack_to_buffer
-                     (const Raftoral__StopClusterResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__stop_cluster_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StopClusterResponse *
        raftoral__stop_cluster_response__unpack
@@ -6211,40 +2247,11 @@ Raftoral__StopClusterResponse *
      protobuf_c_message_unpack (&raftoral__stop_cluster_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__stop_cluster_response__free_unpacked
-                     (Raftoral__StopClusterResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__stop_cluster_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__begin_verify_request__init
                      (Raftoral__BeginVerifyRequest         *message)
 {
   static const Raftoral__BeginVerifyRequest init_value = RAFTORAL__BEGIN_VERIFY_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__begin_verify_request__get_packed_size
-                     (const Raftoral__BeginVerifyRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__begin_verify_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__begin_verify_request__pack
-                     (const Raftoral__BeginVerifyRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__begin_verify_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__begin_verify_request__pack_to_buffer
-                     (const Raftoral__BeginVerifyRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__begin_verify_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__BeginVerifyRequest *
        raftoral__begin_verify_request__unpack
@@ -6256,40 +2263,11 @@ Raftoral__BeginVerifyRequest *
      protobuf_c_message_unpack (&raftoral__begin_verify_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__begin_verify_request__free_unpacked
-                     (Raftoral__BeginVerifyRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__begin_verify_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__begin_verify_response__init
                      (Raftoral__BeginVerifyResponse         *message)
 {
   static const Raftoral__BeginVerifyResponse init_value = RAFTORAL__BEGIN_VERIFY_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__begin_verify_response__get_packed_size
-                     (const Raftoral__BeginVerifyResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__begin_verify_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__begin_verify_response__pack
-                     (const Raftoral__BeginVerifyResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__begin_verify_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__begin_verify_response__pack_to_buffer
-                     (const Raftoral__BeginVerifyResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__begin_verify_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__BeginVerifyResponse *
        raftoral__begin_verify_response__unpack
@@ -6301,40 +2279,11 @@ Raftoral__BeginVerifyResponse *
      protobuf_c_message_unpack (&raftoral__begin_verify_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__begin_verify_response__free_unpacked
-                     (Raftoral__BeginVerifyResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__begin_verify_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_checksums_request__init
                      (Raftoral__GetChecksumsRequest         *message)
 {
   static const Raftoral__GetChecksumsRequest init_value = RAFTORAL__GET_CHECKSUMS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_checksums_request__get_packed_size
-                     (const Raftoral__GetChecksumsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_checksums_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_checksums_request__pack
-                     (const Raftoral__GetChecksumsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_checksums_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_checksums_request__pack_to_buffer
-                     (const Raftoral__GetChecksumsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_checksums_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetChecksumsRequest *
        raftoral__get_checksums_request__unpack
@@ -6346,40 +2295,11 @@ Raftoral__GetChecksumsRequest *
      protobuf_c_message_unpack (&raftoral__get_checksums_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_checksums_request__free_unpacked
-                     (Raftoral__GetChecksumsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_checksums_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_checksums_response__init
                      (Raftoral__GetChecksumsResponse         *message)
 {
   static const Raftoral__GetChecksumsResponse init_value = RAFTORAL__GET_CHECKSUMS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_checksums_response__get_packed_size
-                     (const Raftoral__GetChecksumsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_checksums_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_checksums_response__pack
-                     (const Raftoral__GetChecksumsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_checksums_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_checksums_response__pack_to_buffer
-                     (const Raftoral__GetChecksumsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_checksums_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetChecksumsResponse *
        raftoral__get_checksums_response__unpack
@@ -6391,40 +2311,11 @@ Raftoral__GetChecksumsResponse *
      protobuf_c_message_unpack (&raftoral__get_checksums_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_checksums_response__free_unpacked
-                     (Raftoral__GetChecksumsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_checksums_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__run_checksum__init
                      (Raftoral__RunChecksum         *message)
 {
   static const Raftoral__RunChecksum init_value = RAFTORAL__RUN_CHECKSUM__INIT;
   *message = init_value;
-}
-size_t raftoral__run_checksum__get_packed_size
-                     (const Raftoral__RunChecksum *message)
-{
-  assert(message->base.descriptor == &raftoral__run_checksum__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__run_checksum__pack
-                     (const Raftoral__RunChecksum *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__run_checksum__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__run_checksum__pack_to_buffer
-                     (const Raftoral__RunChecksum *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__run_checksum__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RunChecksum *
        raftoral__run_checksum__unpack
@@ -6436,40 +2327,11 @@ Raftoral__RunChecksum *
      protobuf_c_message_unpack (&raftoral__run_checksum__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__run_checksum__free_unpacked
-                     (Raftoral__RunChecksum *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__run_checksum__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__table_checksum__init
                      (Raftoral__TableChecksum         *message)
 {
   static const Raftoral__TableChecksum init_value = RAFTORAL__TABLE_CHECKSUM__INIT;
   *message = init_value;
-}
-size_t raftoral__table_checksum__get_packed_size
-                     (const Raftoral__TableChecksum *message)
-{
-  assert(message->base.descriptor == &raftoral__table_checksum__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__table_checksum__pack
-                     (const Raftoral__TableChecksum *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__table_checksum__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__table_checksum__pack_to_buffer
-                     (const Raftoral__TableChecksum *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__table_checksum__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__TableChecksum *
        raftoral__table_checksum__unpack
@@ -6481,40 +2343,11 @@ Raftoral__TableChecksum *
      protobuf_c_message_unpack (&raftoral__table_checksum__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__table_checksum__free_unpacked
-                     (Raftoral__TableChecksum *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__table_checksum__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__join_request__init
                      (Raftoral__JoinRequest         *message)
 {
   static const Raftoral__JoinRequest init_value = RAFTORAL__JOIN_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__join_request__get_packed_size
-                     (const Raftoral__JoinRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__join_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__join_request__pack
-                     (const Raftoral__JoinRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__join_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__join_request__pack_to_buffer
-                     (const Raftoral__JoinRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__join_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__JoinRequest *
        raftoral__join_request__unpack
@@ -6526,40 +2359,11 @@ Raftoral__JoinRequest *
      protobuf_c_message_unpack (&raftoral__join_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__join_request__free_unpacked
-                     (Raftoral__JoinRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__join_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__cluster_member__init
                      (Raftoral__ClusterMember         *message)
 {
   static const Raftoral__ClusterMember init_value = RAFTORAL__CLUSTER_MEMBER__INIT;
   *message = init_value;
-}
-size_t raftoral__cluster_member__get_packed_size
-                     (const Raftoral__ClusterMember *message)
-{
-  assert(message->base.descriptor == &raftoral__cluster_member__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__cluster_member__pack
-                     (const Raftoral__ClusterMember *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__cluster_member__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__cluster_member__pack_to_buffer
-                     (const Raftoral__ClusterMember *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__cluster_member__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ClusterMember *
        raftoral__cluster_member__unpack
@@ -6571,40 +2375,11 @@ Raftoral__ClusterMember *
      protobuf_c_message_unpack (&raftoral__cluster_member__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__cluster_member__free_unpacked
-                     (Raftoral__ClusterMember *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__cluster_member__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__join_response__init
                      (Raftoral__JoinResponse         *message)
 {
   static const Raftoral__JoinResponse init_value = RAFTORAL__JOIN_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__join_response__get_packed_size
-                     (const Raftoral__JoinResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__join_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__join_response__pack
-                     (const Raftoral__JoinResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__join_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__join_response__pack_to_buffer
-                     (const Raftoral__JoinResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__join_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__JoinResponse *
        raftoral__join_response__unpack
@@ -6616,40 +2391,11 @@ Raftoral__JoinResponse *
      protobuf_c_message_unpack (&raftoral__join_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__join_response__free_unpacked
-                     (Raftoral__JoinResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__join_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__cluster_status_request__init
                      (Raftoral__ClusterStatusRequest         *message)
 {
   static const Raftoral__ClusterStatusRequest init_value = RAFTORAL__CLUSTER_STATUS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__cluster_status_request__get_packed_size
-                     (const Raftoral__ClusterStatusRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__cluster_status_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__cluster_status_request__pack
-                     (const Raftoral__ClusterStatusRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__cluster_status_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__cluster_status_request__pack_to_buffer
-                     (const Raftoral__ClusterStatusRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__cluster_status_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ClusterStatusRequest *
        raftoral__cluster_status_request__unpack
@@ -6661,40 +2407,11 @@ Raftoral__ClusterStatusRequest *
      protobuf_c_message_unpack (&raftoral__cluster_status_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__cluster_status_request__free_unpacked
-                     (Raftoral__ClusterStatusRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__cluster_status_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__group_replica__init
                      (Raftoral__GroupReplica         *message)
 {
   static const Raftoral__GroupReplica init_value = RAFTORAL__GROUP_REPLICA__INIT;
   *message = init_value;
-}
-size_t raftoral__group_replica__get_packed_size
-                     (const Raftoral__GroupReplica *message)
-{
-  assert(message->base.descriptor == &raftoral__group_replica__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__group_replica__pack
-                     (const Raftoral__GroupReplica *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__group_replica__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__group_replica__pack_to_buffer
-                     (const Raftoral__GroupReplica *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__group_replica__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GroupReplica *
        raftoral__group_replica__unpack
@@ -6706,40 +2423,11 @@ Raftoral__GroupReplica *
      protobuf_c_message_unpack (&raftoral__group_replica__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__group_replica__free_unpacked
-                     (Raftoral__GroupReplica *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__group_replica__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__group_status__init
                      (Raftoral__GroupStatus         *message)
 {
   static const Raftoral__GroupStatus init_value = RAFTORAL__GROUP_STATUS__INIT;
   *message = init_value;
-}
-size_t raftoral__group_status__get_packed_size
-                     (const Raftoral__GroupStatus *message)
-{
-  assert(message->base.descriptor == &raftoral__group_status__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__group_status__pack
-                     (const Raftoral__GroupStatus *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__group_status__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__group_status__pack_to_buffer
-                     (const Raftoral__GroupStatus *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__group_status__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GroupStatus *
        raftoral__group_status__unpack
@@ -6751,40 +2439,11 @@ Raftoral__GroupStatus *
      protobuf_c_message_unpack (&raftoral__group_status__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__group_status__free_unpacked
-                     (Raftoral__GroupStatus *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__group_status__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__cluster_status_response__init
                      (Raftoral__ClusterStatusResponse         *message)
 {
   static const Raftoral__ClusterStatusResponse init_value = RAFTORAL__CLUSTER_STATUS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__cluster_status_response__get_packed_size
-                     (const Raftoral__ClusterStatusResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__cluster_status_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__cluster_status_response__pack
-                     (const Raftoral__ClusterStatusResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__cluster_status_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__cluster_status_response__pack_to_buffer
-                     (const Raftoral__ClusterStatusResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__cluster_status_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ClusterStatusResponse *
        raftoral__cluster_status_response__unpack
@@ -6796,40 +2455,11 @@ Raftoral__ClusterStatusResponse *
      protobuf_c_message_unpack (&raftoral__cluster_status_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__cluster_status_response__free_unpacked
-                     (Raftoral__ClusterStatusResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__cluster_status_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__remove_request__init
                      (Raftoral__RemoveRequest         *message)
 {
   static const Raftoral__RemoveRequest init_value = RAFTORAL__REMOVE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__remove_request__get_packed_size
-                     (const Raftoral__RemoveRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__remove_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__remove_request__pack
-                     (const Raftoral__RemoveRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__remove_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__remove_request__pack_to_buffer
-                     (const Raftoral__RemoveRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__remove_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RemoveRequest *
        raftoral__remove_request__unpack
@@ -6841,40 +2471,11 @@ Raftoral__RemoveRequest *
      protobuf_c_message_unpack (&raftoral__remove_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__remove_request__free_unpacked
-                     (Raftoral__RemoveRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__remove_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__remove_response__init
                      (Raftoral__RemoveResponse         *message)
 {
   static const Raftoral__RemoveResponse init_value = RAFTORAL__REMOVE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__remove_response__get_packed_size
-                     (const Raftoral__RemoveResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__remove_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__remove_response__pack
-                     (const Raftoral__RemoveResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__remove_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__remove_response__pack_to_buffer
-                     (const Raftoral__RemoveResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__remove_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RemoveResponse *
        raftoral__remove_response__unpack
@@ -6886,40 +2487,11 @@ Raftoral__RemoveResponse *
      protobuf_c_message_unpack (&raftoral__remove_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__remove_response__free_unpacked
-                     (Raftoral__RemoveResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__remove_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__transfer_leader_request__init
                      (Raftoral__TransferLeaderRequest         *message)
 {
   static const Raftoral__TransferLeaderRequest init_value = RAFTORAL__TRANSFER_LEADER_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__transfer_leader_request__get_packed_size
-                     (const Raftoral__TransferLeaderRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__transfer_leader_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__transfer_leader_request__pack
-                     (const Raftoral__TransferLeaderRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__transfer_leader_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__transfer_leader_request__pack_to_buffer
-                     (const Raftoral__TransferLeaderRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__transfer_leader_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__TransferLeaderRequest *
        raftoral__transfer_leader_request__unpack
@@ -6931,40 +2503,11 @@ Raftoral__TransferLeaderRequest *
      protobuf_c_message_unpack (&raftoral__transfer_leader_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__transfer_leader_request__free_unpacked
-                     (Raftoral__TransferLeaderRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__transfer_leader_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__transfer_leader_response__init
                      (Raftoral__TransferLeaderResponse         *message)
 {
   static const Raftoral__TransferLeaderResponse init_value = RAFTORAL__TRANSFER_LEADER_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__transfer_leader_response__get_packed_size
-                     (const Raftoral__TransferLeaderResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__transfer_leader_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__transfer_leader_response__pack
-                     (const Raftoral__TransferLeaderResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__transfer_leader_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__transfer_leader_response__pack_to_buffer
-                     (const Raftoral__TransferLeaderResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__transfer_leader_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__TransferLeaderResponse *
        raftoral__transfer_leader_response__unpack
@@ -6976,40 +2519,11 @@ Raftoral__TransferLeaderResponse *
      protobuf_c_message_unpack (&raftoral__transfer_leader_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__transfer_leader_response__free_unpacked
-                     (Raftoral__TransferLeaderResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__transfer_leader_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__begin_backup_request__init
                      (Raftoral__BeginBackupRequest         *message)
 {
   static const Raftoral__BeginBackupRequest init_value = RAFTORAL__BEGIN_BACKUP_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__begin_backup_request__get_packed_size
-                     (const Raftoral__BeginBackupRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__begin_backup_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__begin_backup_request__pack
-                     (const Raftoral__BeginBackupRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__begin_backup_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__begin_backup_request__pack_to_buffer
-                     (const Raftoral__BeginBackupRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__begin_backup_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__BeginBackupRequest *
        raftoral__begin_backup_request__unpack
@@ -7021,40 +2535,11 @@ Raftoral__BeginBackupRequest *
      protobuf_c_message_unpack (&raftoral__begin_backup_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__begin_backup_request__free_unpacked
-                     (Raftoral__BeginBackupRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__begin_backup_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__read_membership_request__init
                      (Raftoral__ReadMembershipRequest         *message)
 {
   static const Raftoral__ReadMembershipRequest init_value = RAFTORAL__READ_MEMBERSHIP_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__read_membership_request__get_packed_size
-                     (const Raftoral__ReadMembershipRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__read_membership_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__read_membership_request__pack
-                     (const Raftoral__ReadMembershipRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__read_membership_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__read_membership_request__pack_to_buffer
-                     (const Raftoral__ReadMembershipRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__read_membership_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReadMembershipRequest *
        raftoral__read_membership_request__unpack
@@ -7066,40 +2551,11 @@ Raftoral__ReadMembershipRequest *
      protobuf_c_message_unpack (&raftoral__read_membership_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__read_membership_request__free_unpacked
-                     (Raftoral__ReadMembershipRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__read_membership_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__read_membership_response__init
                      (Raftoral__ReadMembershipResponse         *message)
 {
   static const Raftoral__ReadMembershipResponse init_value = RAFTORAL__READ_MEMBERSHIP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__read_membership_response__get_packed_size
-                     (const Raftoral__ReadMembershipResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__read_membership_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__read_membership_response__pack
-                     (const Raftoral__ReadMembershipResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__read_membership_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__read_membership_response__pack_to_buffer
-                     (const Raftoral__ReadMembershipResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__read_membership_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReadMembershipResponse *
        raftoral__read_membership_response__unpack
@@ -7111,40 +2567,11 @@ Raftoral__ReadMembershipResponse *
      protobuf_c_message_unpack (&raftoral__read_membership_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__read_membership_response__free_unpacked
-                     (Raftoral__ReadMembershipResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__read_membership_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__plan_backup_request__init
                      (Raftoral__PlanBackupRequest         *message)
 {
   static const Raftoral__PlanBackupRequest init_value = RAFTORAL__PLAN_BACKUP_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__plan_backup_request__get_packed_size
-                     (const Raftoral__PlanBackupRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__plan_backup_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__plan_backup_request__pack
-                     (const Raftoral__PlanBackupRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__plan_backup_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__plan_backup_request__pack_to_buffer
-                     (const Raftoral__PlanBackupRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__plan_backup_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PlanBackupRequest *
        raftoral__plan_backup_request__unpack
@@ -7156,40 +2583,11 @@ Raftoral__PlanBackupRequest *
      protobuf_c_message_unpack (&raftoral__plan_backup_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__plan_backup_request__free_unpacked
-                     (Raftoral__PlanBackupRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__plan_backup_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__plan_backup_response__init
                      (Raftoral__PlanBackupResponse         *message)
 {
   static const Raftoral__PlanBackupResponse init_value = RAFTORAL__PLAN_BACKUP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__plan_backup_response__get_packed_size
-                     (const Raftoral__PlanBackupResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__plan_backup_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__plan_backup_response__pack
-                     (const Raftoral__PlanBackupResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__plan_backup_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__plan_backup_response__pack_to_buffer
-                     (const Raftoral__PlanBackupResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__plan_backup_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PlanBackupResponse *
        raftoral__plan_backup_response__unpack
@@ -7201,40 +2599,11 @@ Raftoral__PlanBackupResponse *
      protobuf_c_message_unpack (&raftoral__plan_backup_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__plan_backup_response__free_unpacked
-                     (Raftoral__PlanBackupResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__plan_backup_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__begin_backup_response__init
                      (Raftoral__BeginBackupResponse         *message)
 {
   static const Raftoral__BeginBackupResponse init_value = RAFTORAL__BEGIN_BACKUP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__begin_backup_response__get_packed_size
-                     (const Raftoral__BeginBackupResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__begin_backup_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__begin_backup_response__pack
-                     (const Raftoral__BeginBackupResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__begin_backup_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__begin_backup_response__pack_to_buffer
-                     (const Raftoral__BeginBackupResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__begin_backup_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__BeginBackupResponse *
        raftoral__begin_backup_response__unpack
@@ -7246,40 +2615,11 @@ Raftoral__BeginBackupResponse *
      protobuf_c_message_unpack (&raftoral__begin_backup_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__begin_backup_response__free_unpacked
-                     (Raftoral__BeginBackupResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__begin_backup_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_backup_progress_request__init
                      (Raftoral__GetBackupProgressRequest         *message)
 {
   static const Raftoral__GetBackupProgressRequest init_value = RAFTORAL__GET_BACKUP_PROGRESS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_backup_progress_request__get_packed_size
-                     (const Raftoral__GetBackupProgressRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_backup_progress_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_backup_progress_request__pack
-                     (const Raftoral__GetBackupProgressRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_backup_progress_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_backup_progress_request__pack_to_buffer
-                     (const Raftoral__GetBackupProgressRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_backup_progress_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetBackupProgressRequest *
        raftoral__get_backup_progress_request__unpack
@@ -7291,40 +2631,11 @@ Raftoral__GetBackupProgressRequest *
      protobuf_c_message_unpack (&raftoral__get_backup_progress_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_backup_progress_request__free_unpacked
-                     (Raftoral__GetBackupProgressRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_backup_progress_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_backup_progress_response__init
                      (Raftoral__GetBackupProgressResponse         *message)
 {
   static const Raftoral__GetBackupProgressResponse init_value = RAFTORAL__GET_BACKUP_PROGRESS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_backup_progress_response__get_packed_size
-                     (const Raftoral__GetBackupProgressResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_backup_progress_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_backup_progress_response__pack
-                     (const Raftoral__GetBackupProgressResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_backup_progress_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_backup_progress_response__pack_to_buffer
-                     (const Raftoral__GetBackupProgressResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_backup_progress_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetBackupProgressResponse *
        raftoral__get_backup_progress_response__unpack
@@ -7336,40 +2647,11 @@ Raftoral__GetBackupProgressResponse *
      protobuf_c_message_unpack (&raftoral__get_backup_progress_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_backup_progress_response__free_unpacked
-                     (Raftoral__GetBackupProgressResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_backup_progress_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__read_backup_request__init
                      (Raftoral__ReadBackupRequest         *message)
 {
   static const Raftoral__ReadBackupRequest init_value = RAFTORAL__READ_BACKUP_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__read_backup_request__get_packed_size
-                     (const Raftoral__ReadBackupRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__read_backup_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__read_backup_request__pack
-                     (const Raftoral__ReadBackupRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__read_backup_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__read_backup_request__pack_to_buffer
-                     (const Raftoral__ReadBackupRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__read_backup_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReadBackupRequest *
        raftoral__read_backup_request__unpack
@@ -7381,40 +2663,11 @@ Raftoral__ReadBackupRequest *
      protobuf_c_message_unpack (&raftoral__read_backup_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__read_backup_request__free_unpacked
-                     (Raftoral__ReadBackupRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__read_backup_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__read_backup_response__init
                      (Raftoral__ReadBackupResponse         *message)
 {
   static const Raftoral__ReadBackupResponse init_value = RAFTORAL__READ_BACKUP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__read_backup_response__get_packed_size
-                     (const Raftoral__ReadBackupResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__read_backup_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__read_backup_response__pack
-                     (const Raftoral__ReadBackupResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__read_backup_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__read_backup_response__pack_to_buffer
-                     (const Raftoral__ReadBackupResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__read_backup_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReadBackupResponse *
        raftoral__read_backup_response__unpack
@@ -7426,40 +2679,11 @@ Raftoral__ReadBackupResponse *
      protobuf_c_message_unpack (&raftoral__read_backup_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__read_backup_response__free_unpacked
-                     (Raftoral__ReadBackupResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__read_backup_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__end_backup_request__init
                      (Raftoral__EndBackupRequest         *message)
 {
   static const Raftoral__EndBackupRequest init_value = RAFTORAL__END_BACKUP_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__end_backup_request__get_packed_size
-                     (const Raftoral__EndBackupRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__end_backup_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__end_backup_request__pack
-                     (const Raftoral__EndBackupRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__end_backup_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__end_backup_request__pack_to_buffer
-                     (const Raftoral__EndBackupRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__end_backup_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__EndBackupRequest *
        raftoral__end_backup_request__unpack
@@ -7471,40 +2695,11 @@ Raftoral__EndBackupRequest *
      protobuf_c_message_unpack (&raftoral__end_backup_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__end_backup_request__free_unpacked
-                     (Raftoral__EndBackupRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__end_backup_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__end_backup_response__init
                      (Raftoral__EndBackupResponse         *message)
 {
   static const Raftoral__EndBackupResponse init_value = RAFTORAL__END_BACKUP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__end_backup_response__get_packed_size
-                     (const Raftoral__EndBackupResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__end_backup_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__end_backup_response__pack
-                     (const Raftoral__EndBackupResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__end_backup_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__end_backup_response__pack_to_buffer
-                     (const Raftoral__EndBackupResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__end_backup_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__EndBackupResponse *
        raftoral__end_backup_response__unpack
@@ -7516,40 +2711,11 @@ Raftoral__EndBackupResponse *
      protobuf_c_message_unpack (&raftoral__end_backup_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__end_backup_response__free_unpacked
-                     (Raftoral__EndBackupResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__end_backup_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__reserve_turns_request__init
                      (Raftoral__ReserveTurnsRequest         *message)
 {
   static const Raftoral__ReserveTurnsRequest init_value = RAFTORAL__RESERVE_TURNS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__reserve_turns_request__get_packed_size
-                     (const Raftoral__ReserveTurnsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__reserve_turns_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__reserve_turns_request__pack
-                     (const Raftoral__ReserveTurnsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__reserve_turns_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__reserve_turns_request__pack_to_buffer
-                     (const Raftoral__ReserveTurnsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__reserve_turns_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReserveTurnsRequest *
        raftoral__reserve_turns_request__unpack
@@ -7561,40 +2727,11 @@ Raftoral__ReserveTurnsRequest *
      protobuf_c_message_unpack (&raftoral__reserve_turns_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__reserve_turns_request__free_unpacked
-                     (Raftoral__ReserveTurnsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__reserve_turns_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__turn_wish__init
                      (Raftoral__TurnWish         *message)
 {
   static const Raftoral__TurnWish init_value = RAFTORAL__TURN_WISH__INIT;
   *message = init_value;
-}
-size_t raftoral__turn_wish__get_packed_size
-                     (const Raftoral__TurnWish *message)
-{
-  assert(message->base.descriptor == &raftoral__turn_wish__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__turn_wish__pack
-                     (const Raftoral__TurnWish *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__turn_wish__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__turn_wish__pack_to_buffer
-                     (const Raftoral__TurnWish *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__turn_wish__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__TurnWish *
        raftoral__turn_wish__unpack
@@ -7606,40 +2743,11 @@ Raftoral__TurnWish *
      protobuf_c_message_unpack (&raftoral__turn_wish__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__turn_wish__free_unpacked
-                     (Raftoral__TurnWish *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__turn_wish__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__reserve_turns_response__init
                      (Raftoral__ReserveTurnsResponse         *message)
 {
   static const Raftoral__ReserveTurnsResponse init_value = RAFTORAL__RESERVE_TURNS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__reserve_turns_response__get_packed_size
-                     (const Raftoral__ReserveTurnsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__reserve_turns_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__reserve_turns_response__pack
-                     (const Raftoral__ReserveTurnsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__reserve_turns_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__reserve_turns_response__pack_to_buffer
-                     (const Raftoral__ReserveTurnsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__reserve_turns_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ReserveTurnsResponse *
        raftoral__reserve_turns_response__unpack
@@ -7650,15 +2758,6 @@ Raftoral__ReserveTurnsResponse *
   return (Raftoral__ReserveTurnsResponse *)
      protobuf_c_message_unpack (&raftoral__reserve_turns_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__reserve_turns_response__free_unpacked
-                     (Raftoral__ReserveTurnsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__reserve_turns_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__run_nexus_task_request__field_descriptors[5] =
 {

@@ -13,26 +13,6 @@ void   raftoral__get_sign_in_request__init
   static const Raftoral__GetSignInRequest init_value = RAFTORAL__GET_SIGN_IN_REQUEST__INIT;
   *message = init_value;
 }
-size_t raftoral__get_sign_in_request__get_packed_size
-                     (const Raftoral__GetSignInRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_sign_in_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_sign_in_request__pack
-                     (const Raftoral__GetSignInRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_sign_in_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_sign_in_request__pack_to_buffer
-                     (const Raftoral__GetSignInRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_sign_in_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__GetSignInRequest *
        raftoral__get_sign_in_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__GetSignInRequest *
      protobuf_c_message_unpack (&raftoral__get_sign_in_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_sign_in_request__free_unpacked
-                     (Raftoral__GetSignInRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_sign_in_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_sign_in_response__init
                      (Raftoral__GetSignInResponse         *message)
 {
   static const Raftoral__GetSignInResponse init_value = RAFTORAL__GET_SIGN_IN_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_sign_in_response__get_packed_size
-                     (const Raftoral__GetSignInResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_sign_in_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_sign_in_response__pack
-                     (const Raftoral__GetSignInResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_sign_in_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_sign_in_response__pack_to_buffer
-                     (const Raftoral__GetSignInResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_sign_in_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetSignInResponse *
        raftoral__get_sign_in_response__unpack
@@ -88,40 +39,11 @@ Raftoral__GetSignInResponse *
      protobuf_c_message_unpack (&raftoral__get_sign_in_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_sign_in_response__free_unpacked
-                     (Raftoral__GetSignInResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_sign_in_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__begin_sign_in_request__init
                      (Raftoral__BeginSignInRequest         *message)
 {
   static const Raftoral__BeginSignInRequest init_value = RAFTORAL__BEGIN_SIGN_IN_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__begin_sign_in_request__get_packed_size
-                     (const Raftoral__BeginSignInRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__begin_sign_in_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__begin_sign_in_request__pack
-                     (const Raftoral__BeginSignInRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__begin_sign_in_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__begin_sign_in_request__pack_to_buffer
-                     (const Raftoral__BeginSignInRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__begin_sign_in_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__BeginSignInRequest *
        raftoral__begin_sign_in_request__unpack
@@ -133,40 +55,11 @@ Raftoral__BeginSignInRequest *
      protobuf_c_message_unpack (&raftoral__begin_sign_in_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__begin_sign_in_request__free_unpacked
-                     (Raftoral__BeginSignInRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__begin_sign_in_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__begin_sign_in_response__init
                      (Raftoral__BeginSignInResponse         *message)
 {
   static const Raftoral__BeginSignInResponse init_value = RAFTORAL__BEGIN_SIGN_IN_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__begin_sign_in_response__get_packed_size
-                     (const Raftoral__BeginSignInResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__begin_sign_in_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__begin_sign_in_response__pack
-                     (const Raftoral__BeginSignInResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__begin_sign_in_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__begin_sign_in_response__pack_to_buffer
-                     (const Raftoral__BeginSignInResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__begin_sign_in_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__BeginSignInResponse *
        raftoral__begin_sign_in_response__unpack
@@ -178,40 +71,11 @@ Raftoral__BeginSignInResponse *
      protobuf_c_message_unpack (&raftoral__begin_sign_in_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__begin_sign_in_response__free_unpacked
-                     (Raftoral__BeginSignInResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__begin_sign_in_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__finish_sign_in_request__init
                      (Raftoral__FinishSignInRequest         *message)
 {
   static const Raftoral__FinishSignInRequest init_value = RAFTORAL__FINISH_SIGN_IN_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__finish_sign_in_request__get_packed_size
-                     (const Raftoral__FinishSignInRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__finish_sign_in_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__finish_sign_in_request__pack
-                     (const Raftoral__FinishSignInRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__finish_sign_in_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__finish_sign_in_request__pack_to_buffer
-                     (const Raftoral__FinishSignInRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__finish_sign_in_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FinishSignInRequest *
        raftoral__finish_sign_in_request__unpack
@@ -223,40 +87,11 @@ Raftoral__FinishSignInRequest *
      protobuf_c_message_unpack (&raftoral__finish_sign_in_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__finish_sign_in_request__free_unpacked
-                     (Raftoral__FinishSignInRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__finish_sign_in_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__finish_sign_in_response__init
                      (Raftoral__FinishSignInResponse         *message)
 {
   static const Raftoral__FinishSignInResponse init_value = RAFTORAL__FINISH_SIGN_IN_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__finish_sign_in_response__get_packed_size
-                     (const Raftoral__FinishSignInResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__finish_sign_in_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__finish_sign_in_response__pack
-                     (const Raftoral__FinishSignInResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__finish_sign_in_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__finish_sign_in_response__pack_to_buffer
-                     (const Raftoral__FinishSignInResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__finish_sign_in_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FinishSignInResponse *
        raftoral__finish_sign_in_response__unpack
@@ -268,40 +103,11 @@ Raftoral__FinishSignInResponse *
      protobuf_c_message_unpack (&raftoral__finish_sign_in_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__finish_sign_in_response__free_unpacked
-                     (Raftoral__FinishSignInResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__finish_sign_in_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__sign_out_request__init
                      (Raftoral__SignOutRequest         *message)
 {
   static const Raftoral__SignOutRequest init_value = RAFTORAL__SIGN_OUT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__sign_out_request__get_packed_size
-                     (const Raftoral__SignOutRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__sign_out_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__sign_out_request__pack
-                     (const Raftoral__SignOutRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__sign_out_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__sign_out_request__pack_to_buffer
-                     (const Raftoral__SignOutRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__sign_out_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SignOutRequest *
        raftoral__sign_out_request__unpack
@@ -313,40 +119,11 @@ Raftoral__SignOutRequest *
      protobuf_c_message_unpack (&raftoral__sign_out_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__sign_out_request__free_unpacked
-                     (Raftoral__SignOutRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__sign_out_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__sign_out_response__init
                      (Raftoral__SignOutResponse         *message)
 {
   static const Raftoral__SignOutResponse init_value = RAFTORAL__SIGN_OUT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__sign_out_response__get_packed_size
-                     (const Raftoral__SignOutResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__sign_out_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__sign_out_response__pack
-                     (const Raftoral__SignOutResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__sign_out_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__sign_out_response__pack_to_buffer
-                     (const Raftoral__SignOutResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__sign_out_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SignOutResponse *
        raftoral__sign_out_response__unpack
@@ -357,15 +134,6 @@ Raftoral__SignOutResponse *
   return (Raftoral__SignOutResponse *)
      protobuf_c_message_unpack (&raftoral__sign_out_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__sign_out_response__free_unpacked
-                     (Raftoral__SignOutResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__sign_out_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 #define raftoral__get_sign_in_request__field_descriptors NULL
 #define raftoral__get_sign_in_request__field_indices_by_name NULL

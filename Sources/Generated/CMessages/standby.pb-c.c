@@ -13,26 +13,6 @@ void   raftoral__describe_standby_request__init
   static const Raftoral__DescribeStandbyRequest init_value = RAFTORAL__DESCRIBE_STANDBY_REQUEST__INIT;
   *message = init_value;
 }
-size_t raftoral__describe_standby_request__get_packed_size
-                     (const Raftoral__DescribeStandbyRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__describe_standby_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__describe_standby_request__pack
-                     (const Raftoral__DescribeStandbyRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__describe_standby_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__describe_standby_request__pack_to_buffer
-                     (const Raftoral__DescribeStandbyRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__describe_standby_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__DescribeStandbyRequest *
        raftoral__describe_standby_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__DescribeStandbyRequest *
      protobuf_c_message_unpack (&raftoral__describe_standby_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__describe_standby_request__free_unpacked
-                     (Raftoral__DescribeStandbyRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__describe_standby_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__describe_standby_response__init
                      (Raftoral__DescribeStandbyResponse         *message)
 {
   static const Raftoral__DescribeStandbyResponse init_value = RAFTORAL__DESCRIBE_STANDBY_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__describe_standby_response__get_packed_size
-                     (const Raftoral__DescribeStandbyResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__describe_standby_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__describe_standby_response__pack
-                     (const Raftoral__DescribeStandbyResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__describe_standby_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__describe_standby_response__pack_to_buffer
-                     (const Raftoral__DescribeStandbyResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__describe_standby_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DescribeStandbyResponse *
        raftoral__describe_standby_response__unpack
@@ -88,40 +39,11 @@ Raftoral__DescribeStandbyResponse *
      protobuf_c_message_unpack (&raftoral__describe_standby_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__describe_standby_response__free_unpacked
-                     (Raftoral__DescribeStandbyResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__describe_standby_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__detach_standby_request__init
                      (Raftoral__DetachStandbyRequest         *message)
 {
   static const Raftoral__DetachStandbyRequest init_value = RAFTORAL__DETACH_STANDBY_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__detach_standby_request__get_packed_size
-                     (const Raftoral__DetachStandbyRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__detach_standby_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__detach_standby_request__pack
-                     (const Raftoral__DetachStandbyRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__detach_standby_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__detach_standby_request__pack_to_buffer
-                     (const Raftoral__DetachStandbyRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__detach_standby_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__DetachStandbyRequest *
        raftoral__detach_standby_request__unpack
@@ -132,15 +54,6 @@ Raftoral__DetachStandbyRequest *
   return (Raftoral__DetachStandbyRequest *)
      protobuf_c_message_unpack (&raftoral__detach_standby_request__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__detach_standby_request__free_unpacked
-                     (Raftoral__DetachStandbyRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__detach_standby_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__describe_standby_request__field_descriptors[1] =
 {

@@ -13,26 +13,6 @@ void   raftoral__state__directory_command__init
   static const Raftoral__State__DirectoryCommand init_value = RAFTORAL__STATE__DIRECTORY_COMMAND__INIT;
   *message = init_value;
 }
-size_t raftoral__state__directory_command__get_packed_size
-                     (const Raftoral__State__DirectoryCommand *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_command__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_command__pack
-                     (const Raftoral__State__DirectoryCommand *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_command__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_command__pack_to_buffer
-                     (const Raftoral__State__DirectoryCommand *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_command__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__State__DirectoryCommand *
        raftoral__state__directory_command__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__State__DirectoryCommand *
      protobuf_c_message_unpack (&raftoral__state__directory_command__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__directory_command__free_unpacked
-                     (Raftoral__State__DirectoryCommand *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_command__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__directory_add__init
                      (Raftoral__State__DirectoryAdd         *message)
 {
   static const Raftoral__State__DirectoryAdd init_value = RAFTORAL__STATE__DIRECTORY_ADD__INIT;
   *message = init_value;
-}
-size_t raftoral__state__directory_add__get_packed_size
-                     (const Raftoral__State__DirectoryAdd *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_add__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_add__pack
-                     (const Raftoral__State__DirectoryAdd *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_add__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_add__pack_to_buffer
-                     (const Raftoral__State__DirectoryAdd *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_add__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__DirectoryAdd *
        raftoral__state__directory_add__unpack
@@ -88,40 +39,11 @@ Raftoral__State__DirectoryAdd *
      protobuf_c_message_unpack (&raftoral__state__directory_add__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__directory_add__free_unpacked
-                     (Raftoral__State__DirectoryAdd *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_add__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__directory_remove__init
                      (Raftoral__State__DirectoryRemove         *message)
 {
   static const Raftoral__State__DirectoryRemove init_value = RAFTORAL__STATE__DIRECTORY_REMOVE__INIT;
   *message = init_value;
-}
-size_t raftoral__state__directory_remove__get_packed_size
-                     (const Raftoral__State__DirectoryRemove *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_remove__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_remove__pack
-                     (const Raftoral__State__DirectoryRemove *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_remove__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_remove__pack_to_buffer
-                     (const Raftoral__State__DirectoryRemove *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_remove__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__DirectoryRemove *
        raftoral__state__directory_remove__unpack
@@ -133,40 +55,11 @@ Raftoral__State__DirectoryRemove *
      protobuf_c_message_unpack (&raftoral__state__directory_remove__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__directory_remove__free_unpacked
-                     (Raftoral__State__DirectoryRemove *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_remove__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__directory_set_address__init
                      (Raftoral__State__DirectorySetAddress         *message)
 {
   static const Raftoral__State__DirectorySetAddress init_value = RAFTORAL__STATE__DIRECTORY_SET_ADDRESS__INIT;
   *message = init_value;
-}
-size_t raftoral__state__directory_set_address__get_packed_size
-                     (const Raftoral__State__DirectorySetAddress *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_set_address__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_set_address__pack
-                     (const Raftoral__State__DirectorySetAddress *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_set_address__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_set_address__pack_to_buffer
-                     (const Raftoral__State__DirectorySetAddress *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_set_address__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__DirectorySetAddress *
        raftoral__state__directory_set_address__unpack
@@ -178,40 +71,11 @@ Raftoral__State__DirectorySetAddress *
      protobuf_c_message_unpack (&raftoral__state__directory_set_address__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__directory_set_address__free_unpacked
-                     (Raftoral__State__DirectorySetAddress *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_set_address__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__directory_add_group__init
                      (Raftoral__State__DirectoryAddGroup         *message)
 {
   static const Raftoral__State__DirectoryAddGroup init_value = RAFTORAL__STATE__DIRECTORY_ADD_GROUP__INIT;
   *message = init_value;
-}
-size_t raftoral__state__directory_add_group__get_packed_size
-                     (const Raftoral__State__DirectoryAddGroup *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_add_group__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_add_group__pack
-                     (const Raftoral__State__DirectoryAddGroup *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_add_group__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_add_group__pack_to_buffer
-                     (const Raftoral__State__DirectoryAddGroup *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_add_group__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__DirectoryAddGroup *
        raftoral__state__directory_add_group__unpack
@@ -223,40 +87,11 @@ Raftoral__State__DirectoryAddGroup *
      protobuf_c_message_unpack (&raftoral__state__directory_add_group__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__directory_add_group__free_unpacked
-                     (Raftoral__State__DirectoryAddGroup *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_add_group__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__directory_plan_split__init
                      (Raftoral__State__DirectoryPlanSplit         *message)
 {
   static const Raftoral__State__DirectoryPlanSplit init_value = RAFTORAL__STATE__DIRECTORY_PLAN_SPLIT__INIT;
   *message = init_value;
-}
-size_t raftoral__state__directory_plan_split__get_packed_size
-                     (const Raftoral__State__DirectoryPlanSplit *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_plan_split__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_plan_split__pack
-                     (const Raftoral__State__DirectoryPlanSplit *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_plan_split__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_plan_split__pack_to_buffer
-                     (const Raftoral__State__DirectoryPlanSplit *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_plan_split__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__DirectoryPlanSplit *
        raftoral__state__directory_plan_split__unpack
@@ -268,40 +103,11 @@ Raftoral__State__DirectoryPlanSplit *
      protobuf_c_message_unpack (&raftoral__state__directory_plan_split__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__directory_plan_split__free_unpacked
-                     (Raftoral__State__DirectoryPlanSplit *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_plan_split__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__directory_decide_split__init
                      (Raftoral__State__DirectoryDecideSplit         *message)
 {
   static const Raftoral__State__DirectoryDecideSplit init_value = RAFTORAL__STATE__DIRECTORY_DECIDE_SPLIT__INIT;
   *message = init_value;
-}
-size_t raftoral__state__directory_decide_split__get_packed_size
-                     (const Raftoral__State__DirectoryDecideSplit *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_decide_split__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_decide_split__pack
-                     (const Raftoral__State__DirectoryDecideSplit *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_decide_split__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_decide_split__pack_to_buffer
-                     (const Raftoral__State__DirectoryDecideSplit *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_decide_split__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__DirectoryDecideSplit *
        raftoral__state__directory_decide_split__unpack
@@ -313,40 +119,11 @@ Raftoral__State__DirectoryDecideSplit *
      protobuf_c_message_unpack (&raftoral__state__directory_decide_split__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__directory_decide_split__free_unpacked
-                     (Raftoral__State__DirectoryDecideSplit *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_decide_split__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__directory_settle_split__init
                      (Raftoral__State__DirectorySettleSplit         *message)
 {
   static const Raftoral__State__DirectorySettleSplit init_value = RAFTORAL__STATE__DIRECTORY_SETTLE_SPLIT__INIT;
   *message = init_value;
-}
-size_t raftoral__state__directory_settle_split__get_packed_size
-                     (const Raftoral__State__DirectorySettleSplit *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_settle_split__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_settle_split__pack
-                     (const Raftoral__State__DirectorySettleSplit *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_settle_split__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_settle_split__pack_to_buffer
-                     (const Raftoral__State__DirectorySettleSplit *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_settle_split__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__DirectorySettleSplit *
        raftoral__state__directory_settle_split__unpack
@@ -358,40 +135,11 @@ Raftoral__State__DirectorySettleSplit *
      protobuf_c_message_unpack (&raftoral__state__directory_settle_split__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__directory_settle_split__free_unpacked
-                     (Raftoral__State__DirectorySettleSplit *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_settle_split__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__directory_publish_namespaces__init
                      (Raftoral__State__DirectoryPublishNamespaces         *message)
 {
   static const Raftoral__State__DirectoryPublishNamespaces init_value = RAFTORAL__STATE__DIRECTORY_PUBLISH_NAMESPACES__INIT;
   *message = init_value;
-}
-size_t raftoral__state__directory_publish_namespaces__get_packed_size
-                     (const Raftoral__State__DirectoryPublishNamespaces *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_publish_namespaces__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_publish_namespaces__pack
-                     (const Raftoral__State__DirectoryPublishNamespaces *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_publish_namespaces__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_publish_namespaces__pack_to_buffer
-                     (const Raftoral__State__DirectoryPublishNamespaces *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_publish_namespaces__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__DirectoryPublishNamespaces *
        raftoral__state__directory_publish_namespaces__unpack
@@ -403,40 +151,11 @@ Raftoral__State__DirectoryPublishNamespaces *
      protobuf_c_message_unpack (&raftoral__state__directory_publish_namespaces__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__directory_publish_namespaces__free_unpacked
-                     (Raftoral__State__DirectoryPublishNamespaces *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_publish_namespaces__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__directory_refound_group__init
                      (Raftoral__State__DirectoryRefoundGroup         *message)
 {
   static const Raftoral__State__DirectoryRefoundGroup init_value = RAFTORAL__STATE__DIRECTORY_REFOUND_GROUP__INIT;
   *message = init_value;
-}
-size_t raftoral__state__directory_refound_group__get_packed_size
-                     (const Raftoral__State__DirectoryRefoundGroup *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_refound_group__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_refound_group__pack
-                     (const Raftoral__State__DirectoryRefoundGroup *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_refound_group__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_refound_group__pack_to_buffer
-                     (const Raftoral__State__DirectoryRefoundGroup *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_refound_group__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__DirectoryRefoundGroup *
        raftoral__state__directory_refound_group__unpack
@@ -448,40 +167,11 @@ Raftoral__State__DirectoryRefoundGroup *
      protobuf_c_message_unpack (&raftoral__state__directory_refound_group__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__directory_refound_group__free_unpacked
-                     (Raftoral__State__DirectoryRefoundGroup *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_refound_group__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__directory_assign_node__init
                      (Raftoral__State__DirectoryAssignNode         *message)
 {
   static const Raftoral__State__DirectoryAssignNode init_value = RAFTORAL__STATE__DIRECTORY_ASSIGN_NODE__INIT;
   *message = init_value;
-}
-size_t raftoral__state__directory_assign_node__get_packed_size
-                     (const Raftoral__State__DirectoryAssignNode *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_assign_node__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_assign_node__pack
-                     (const Raftoral__State__DirectoryAssignNode *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_assign_node__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_assign_node__pack_to_buffer
-                     (const Raftoral__State__DirectoryAssignNode *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_assign_node__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__DirectoryAssignNode *
        raftoral__state__directory_assign_node__unpack
@@ -493,40 +183,11 @@ Raftoral__State__DirectoryAssignNode *
      protobuf_c_message_unpack (&raftoral__state__directory_assign_node__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__directory_assign_node__free_unpacked
-                     (Raftoral__State__DirectoryAssignNode *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_assign_node__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__group_record__init
                      (Raftoral__State__GroupRecord         *message)
 {
   static const Raftoral__State__GroupRecord init_value = RAFTORAL__STATE__GROUP_RECORD__INIT;
   *message = init_value;
-}
-size_t raftoral__state__group_record__get_packed_size
-                     (const Raftoral__State__GroupRecord *message)
-{
-  assert(message->base.descriptor == &raftoral__state__group_record__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__group_record__pack
-                     (const Raftoral__State__GroupRecord *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__group_record__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__group_record__pack_to_buffer
-                     (const Raftoral__State__GroupRecord *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__group_record__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__GroupRecord *
        raftoral__state__group_record__unpack
@@ -538,40 +199,11 @@ Raftoral__State__GroupRecord *
      protobuf_c_message_unpack (&raftoral__state__group_record__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__group_record__free_unpacked
-                     (Raftoral__State__GroupRecord *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__group_record__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__namespace_claims__init
                      (Raftoral__State__NamespaceClaims         *message)
 {
   static const Raftoral__State__NamespaceClaims init_value = RAFTORAL__STATE__NAMESPACE_CLAIMS__INIT;
   *message = init_value;
-}
-size_t raftoral__state__namespace_claims__get_packed_size
-                     (const Raftoral__State__NamespaceClaims *message)
-{
-  assert(message->base.descriptor == &raftoral__state__namespace_claims__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__namespace_claims__pack
-                     (const Raftoral__State__NamespaceClaims *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__namespace_claims__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__namespace_claims__pack_to_buffer
-                     (const Raftoral__State__NamespaceClaims *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__namespace_claims__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__NamespaceClaims *
        raftoral__state__namespace_claims__unpack
@@ -583,40 +215,11 @@ Raftoral__State__NamespaceClaims *
      protobuf_c_message_unpack (&raftoral__state__namespace_claims__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__namespace_claims__free_unpacked
-                     (Raftoral__State__NamespaceClaims *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__namespace_claims__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__directory_member__init
                      (Raftoral__State__DirectoryMember         *message)
 {
   static const Raftoral__State__DirectoryMember init_value = RAFTORAL__STATE__DIRECTORY_MEMBER__INIT;
   *message = init_value;
-}
-size_t raftoral__state__directory_member__get_packed_size
-                     (const Raftoral__State__DirectoryMember *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_member__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_member__pack
-                     (const Raftoral__State__DirectoryMember *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_member__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_member__pack_to_buffer
-                     (const Raftoral__State__DirectoryMember *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_member__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__DirectoryMember *
        raftoral__state__directory_member__unpack
@@ -628,40 +231,11 @@ Raftoral__State__DirectoryMember *
      protobuf_c_message_unpack (&raftoral__state__directory_member__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__directory_member__free_unpacked
-                     (Raftoral__State__DirectoryMember *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_member__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__directory_state__init
                      (Raftoral__State__DirectoryState         *message)
 {
   static const Raftoral__State__DirectoryState init_value = RAFTORAL__STATE__DIRECTORY_STATE__INIT;
   *message = init_value;
-}
-size_t raftoral__state__directory_state__get_packed_size
-                     (const Raftoral__State__DirectoryState *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_state__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_state__pack
-                     (const Raftoral__State__DirectoryState *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_state__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_state__pack_to_buffer
-                     (const Raftoral__State__DirectoryState *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_state__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__DirectoryState *
        raftoral__state__directory_state__unpack
@@ -673,40 +247,11 @@ Raftoral__State__DirectoryState *
      protobuf_c_message_unpack (&raftoral__state__directory_state__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__state__directory_state__free_unpacked
-                     (Raftoral__State__DirectoryState *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_state__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__state__directory_remove_group__init
                      (Raftoral__State__DirectoryRemoveGroup         *message)
 {
   static const Raftoral__State__DirectoryRemoveGroup init_value = RAFTORAL__STATE__DIRECTORY_REMOVE_GROUP__INIT;
   *message = init_value;
-}
-size_t raftoral__state__directory_remove_group__get_packed_size
-                     (const Raftoral__State__DirectoryRemoveGroup *message)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_remove_group__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__state__directory_remove_group__pack
-                     (const Raftoral__State__DirectoryRemoveGroup *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_remove_group__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__state__directory_remove_group__pack_to_buffer
-                     (const Raftoral__State__DirectoryRemoveGroup *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__state__directory_remove_group__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__State__DirectoryRemoveGroup *
        raftoral__state__directory_remove_group__unpack
@@ -717,15 +262,6 @@ Raftoral__State__DirectoryRemoveGroup *
   return (Raftoral__State__DirectoryRemoveGroup *)
      protobuf_c_message_unpack (&raftoral__state__directory_remove_group__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__state__directory_remove_group__free_unpacked
-                     (Raftoral__State__DirectoryRemoveGroup *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__state__directory_remove_group__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__state__directory_command__field_descriptors[11] =
 {

@@ -13,26 +13,6 @@ void   raftoral__finish_step_request__init
   static const Raftoral__FinishStepRequest init_value = RAFTORAL__FINISH_STEP_REQUEST__INIT;
   *message = init_value;
 }
-size_t raftoral__finish_step_request__get_packed_size
-                     (const Raftoral__FinishStepRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__finish_step_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__finish_step_request__pack
-                     (const Raftoral__FinishStepRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__finish_step_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__finish_step_request__pack_to_buffer
-                     (const Raftoral__FinishStepRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__finish_step_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__FinishStepRequest *
        raftoral__finish_step_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__FinishStepRequest *
      protobuf_c_message_unpack (&raftoral__finish_step_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__finish_step_request__free_unpacked
-                     (Raftoral__FinishStepRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__finish_step_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__finish_step_response__init
                      (Raftoral__FinishStepResponse         *message)
 {
   static const Raftoral__FinishStepResponse init_value = RAFTORAL__FINISH_STEP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__finish_step_response__get_packed_size
-                     (const Raftoral__FinishStepResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__finish_step_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__finish_step_response__pack
-                     (const Raftoral__FinishStepResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__finish_step_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__finish_step_response__pack_to_buffer
-                     (const Raftoral__FinishStepResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__finish_step_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__FinishStepResponse *
        raftoral__finish_step_response__unpack
@@ -88,40 +39,11 @@ Raftoral__FinishStepResponse *
      protobuf_c_message_unpack (&raftoral__finish_step_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__finish_step_response__free_unpacked
-                     (Raftoral__FinishStepResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__finish_step_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_paused_steps_request__init
                      (Raftoral__GetPausedStepsRequest         *message)
 {
   static const Raftoral__GetPausedStepsRequest init_value = RAFTORAL__GET_PAUSED_STEPS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_paused_steps_request__get_packed_size
-                     (const Raftoral__GetPausedStepsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_paused_steps_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_paused_steps_request__pack
-                     (const Raftoral__GetPausedStepsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_paused_steps_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_paused_steps_request__pack_to_buffer
-                     (const Raftoral__GetPausedStepsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_paused_steps_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetPausedStepsRequest *
        raftoral__get_paused_steps_request__unpack
@@ -133,40 +55,11 @@ Raftoral__GetPausedStepsRequest *
      protobuf_c_message_unpack (&raftoral__get_paused_steps_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_paused_steps_request__free_unpacked
-                     (Raftoral__GetPausedStepsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_paused_steps_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_paused_steps_response__init
                      (Raftoral__GetPausedStepsResponse         *message)
 {
   static const Raftoral__GetPausedStepsResponse init_value = RAFTORAL__GET_PAUSED_STEPS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_paused_steps_response__get_packed_size
-                     (const Raftoral__GetPausedStepsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_paused_steps_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_paused_steps_response__pack
-                     (const Raftoral__GetPausedStepsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_paused_steps_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_paused_steps_response__pack_to_buffer
-                     (const Raftoral__GetPausedStepsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_paused_steps_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetPausedStepsResponse *
        raftoral__get_paused_steps_response__unpack
@@ -178,40 +71,11 @@ Raftoral__GetPausedStepsResponse *
      protobuf_c_message_unpack (&raftoral__get_paused_steps_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_paused_steps_response__free_unpacked
-                     (Raftoral__GetPausedStepsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_paused_steps_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__paused_step__init
                      (Raftoral__PausedStep         *message)
 {
   static const Raftoral__PausedStep init_value = RAFTORAL__PAUSED_STEP__INIT;
   *message = init_value;
-}
-size_t raftoral__paused_step__get_packed_size
-                     (const Raftoral__PausedStep *message)
-{
-  assert(message->base.descriptor == &raftoral__paused_step__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__paused_step__pack
-                     (const Raftoral__PausedStep *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__paused_step__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__paused_step__pack_to_buffer
-                     (const Raftoral__PausedStep *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__paused_step__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__PausedStep *
        raftoral__paused_step__unpack
@@ -223,40 +87,11 @@ Raftoral__PausedStep *
      protobuf_c_message_unpack (&raftoral__paused_step__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__paused_step__free_unpacked
-                     (Raftoral__PausedStep *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__paused_step__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__answer_step_request__init
                      (Raftoral__AnswerStepRequest         *message)
 {
   static const Raftoral__AnswerStepRequest init_value = RAFTORAL__ANSWER_STEP_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__answer_step_request__get_packed_size
-                     (const Raftoral__AnswerStepRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__answer_step_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__answer_step_request__pack
-                     (const Raftoral__AnswerStepRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__answer_step_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__answer_step_request__pack_to_buffer
-                     (const Raftoral__AnswerStepRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__answer_step_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__AnswerStepRequest *
        raftoral__answer_step_request__unpack
@@ -268,40 +103,11 @@ Raftoral__AnswerStepRequest *
      protobuf_c_message_unpack (&raftoral__answer_step_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__answer_step_request__free_unpacked
-                     (Raftoral__AnswerStepRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__answer_step_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__answer_step_response__init
                      (Raftoral__AnswerStepResponse         *message)
 {
   static const Raftoral__AnswerStepResponse init_value = RAFTORAL__ANSWER_STEP_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__answer_step_response__get_packed_size
-                     (const Raftoral__AnswerStepResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__answer_step_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__answer_step_response__pack
-                     (const Raftoral__AnswerStepResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__answer_step_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__answer_step_response__pack_to_buffer
-                     (const Raftoral__AnswerStepResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__answer_step_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__AnswerStepResponse *
        raftoral__answer_step_response__unpack
@@ -312,15 +118,6 @@ Raftoral__AnswerStepResponse *
   return (Raftoral__AnswerStepResponse *)
      protobuf_c_message_unpack (&raftoral__answer_step_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__answer_step_response__free_unpacked
-                     (Raftoral__AnswerStepResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__answer_step_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__step_result__metadata_entry__init
                      (Raftoral__StepResult__MetadataEntry         *message)
@@ -334,26 +131,6 @@ void   raftoral__step_result__init
   static const Raftoral__StepResult init_value = RAFTORAL__STEP_RESULT__INIT;
   *message = init_value;
 }
-size_t raftoral__step_result__get_packed_size
-                     (const Raftoral__StepResult *message)
-{
-  assert(message->base.descriptor == &raftoral__step_result__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__step_result__pack
-                     (const Raftoral__StepResult *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__step_result__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__step_result__pack_to_buffer
-                     (const Raftoral__StepResult *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__step_result__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__StepResult *
        raftoral__step_result__unpack
                      (ProtobufCAllocator  *allocator,
@@ -364,40 +141,11 @@ Raftoral__StepResult *
      protobuf_c_message_unpack (&raftoral__step_result__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__step_result__free_unpacked
-                     (Raftoral__StepResult *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__step_result__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__start_batch_answer_request__init
                      (Raftoral__StartBatchAnswerRequest         *message)
 {
   static const Raftoral__StartBatchAnswerRequest init_value = RAFTORAL__START_BATCH_ANSWER_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__start_batch_answer_request__get_packed_size
-                     (const Raftoral__StartBatchAnswerRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_answer_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__start_batch_answer_request__pack
-                     (const Raftoral__StartBatchAnswerRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_answer_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__start_batch_answer_request__pack_to_buffer
-                     (const Raftoral__StartBatchAnswerRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_answer_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StartBatchAnswerRequest *
        raftoral__start_batch_answer_request__unpack
@@ -409,40 +157,11 @@ Raftoral__StartBatchAnswerRequest *
      protobuf_c_message_unpack (&raftoral__start_batch_answer_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__start_batch_answer_request__free_unpacked
-                     (Raftoral__StartBatchAnswerRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__start_batch_answer_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__start_batch_answer_response__init
                      (Raftoral__StartBatchAnswerResponse         *message)
 {
   static const Raftoral__StartBatchAnswerResponse init_value = RAFTORAL__START_BATCH_ANSWER_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__start_batch_answer_response__get_packed_size
-                     (const Raftoral__StartBatchAnswerResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_answer_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__start_batch_answer_response__pack
-                     (const Raftoral__StartBatchAnswerResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_answer_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__start_batch_answer_response__pack_to_buffer
-                     (const Raftoral__StartBatchAnswerResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__start_batch_answer_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StartBatchAnswerResponse *
        raftoral__start_batch_answer_response__unpack
@@ -453,15 +172,6 @@ Raftoral__StartBatchAnswerResponse *
   return (Raftoral__StartBatchAnswerResponse *)
      protobuf_c_message_unpack (&raftoral__start_batch_answer_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__start_batch_answer_response__free_unpacked
-                     (Raftoral__StartBatchAnswerResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__start_batch_answer_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__finish_step_request__field_descriptors[8] =
 {

@@ -13,26 +13,6 @@ void   raftoral__get_timeline_request__init
   static const Raftoral__GetTimelineRequest init_value = RAFTORAL__GET_TIMELINE_REQUEST__INIT;
   *message = init_value;
 }
-size_t raftoral__get_timeline_request__get_packed_size
-                     (const Raftoral__GetTimelineRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_timeline_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_timeline_request__pack
-                     (const Raftoral__GetTimelineRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_timeline_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_timeline_request__pack_to_buffer
-                     (const Raftoral__GetTimelineRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_timeline_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__GetTimelineRequest *
        raftoral__get_timeline_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__GetTimelineRequest *
      protobuf_c_message_unpack (&raftoral__get_timeline_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_timeline_request__free_unpacked
-                     (Raftoral__GetTimelineRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_timeline_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_timeline_response__init
                      (Raftoral__GetTimelineResponse         *message)
 {
   static const Raftoral__GetTimelineResponse init_value = RAFTORAL__GET_TIMELINE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_timeline_response__get_packed_size
-                     (const Raftoral__GetTimelineResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_timeline_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_timeline_response__pack
-                     (const Raftoral__GetTimelineResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_timeline_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_timeline_response__pack_to_buffer
-                     (const Raftoral__GetTimelineResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_timeline_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetTimelineResponse *
        raftoral__get_timeline_response__unpack
@@ -88,40 +39,11 @@ Raftoral__GetTimelineResponse *
      protobuf_c_message_unpack (&raftoral__get_timeline_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_timeline_response__free_unpacked
-                     (Raftoral__GetTimelineResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_timeline_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__timeline_entry__init
                      (Raftoral__TimelineEntry         *message)
 {
   static const Raftoral__TimelineEntry init_value = RAFTORAL__TIMELINE_ENTRY__INIT;
   *message = init_value;
-}
-size_t raftoral__timeline_entry__get_packed_size
-                     (const Raftoral__TimelineEntry *message)
-{
-  assert(message->base.descriptor == &raftoral__timeline_entry__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__timeline_entry__pack
-                     (const Raftoral__TimelineEntry *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__timeline_entry__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__timeline_entry__pack_to_buffer
-                     (const Raftoral__TimelineEntry *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__timeline_entry__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__TimelineEntry *
        raftoral__timeline_entry__unpack
@@ -133,40 +55,11 @@ Raftoral__TimelineEntry *
      protobuf_c_message_unpack (&raftoral__timeline_entry__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__timeline_entry__free_unpacked
-                     (Raftoral__TimelineEntry *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__timeline_entry__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__map_progress__init
                      (Raftoral__MapProgress         *message)
 {
   static const Raftoral__MapProgress init_value = RAFTORAL__MAP_PROGRESS__INIT;
   *message = init_value;
-}
-size_t raftoral__map_progress__get_packed_size
-                     (const Raftoral__MapProgress *message)
-{
-  assert(message->base.descriptor == &raftoral__map_progress__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__map_progress__pack
-                     (const Raftoral__MapProgress *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__map_progress__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__map_progress__pack_to_buffer
-                     (const Raftoral__MapProgress *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__map_progress__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MapProgress *
        raftoral__map_progress__unpack
@@ -178,40 +71,11 @@ Raftoral__MapProgress *
      protobuf_c_message_unpack (&raftoral__map_progress__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__map_progress__free_unpacked
-                     (Raftoral__MapProgress *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__map_progress__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__map_item__init
                      (Raftoral__MapItem         *message)
 {
   static const Raftoral__MapItem init_value = RAFTORAL__MAP_ITEM__INIT;
   *message = init_value;
-}
-size_t raftoral__map_item__get_packed_size
-                     (const Raftoral__MapItem *message)
-{
-  assert(message->base.descriptor == &raftoral__map_item__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__map_item__pack
-                     (const Raftoral__MapItem *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__map_item__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__map_item__pack_to_buffer
-                     (const Raftoral__MapItem *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__map_item__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MapItem *
        raftoral__map_item__unpack
@@ -222,15 +86,6 @@ Raftoral__MapItem *
   return (Raftoral__MapItem *)
      protobuf_c_message_unpack (&raftoral__map_item__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__map_item__free_unpacked
-                     (Raftoral__MapItem *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__map_item__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__get_timeline_request__field_descriptors[7] =
 {

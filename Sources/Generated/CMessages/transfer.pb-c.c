@@ -13,26 +13,6 @@ void   raftoral__transferred_run__init
   static const Raftoral__TransferredRun init_value = RAFTORAL__TRANSFERRED_RUN__INIT;
   *message = init_value;
 }
-size_t raftoral__transferred_run__get_packed_size
-                     (const Raftoral__TransferredRun *message)
-{
-  assert(message->base.descriptor == &raftoral__transferred_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__transferred_run__pack
-                     (const Raftoral__TransferredRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__transferred_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__transferred_run__pack_to_buffer
-                     (const Raftoral__TransferredRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__transferred_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__TransferredRun *
        raftoral__transferred_run__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__TransferredRun *
      protobuf_c_message_unpack (&raftoral__transferred_run__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__transferred_run__free_unpacked
-                     (Raftoral__TransferredRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__transferred_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__unrecorded_state__init
                      (Raftoral__UnrecordedState         *message)
 {
   static const Raftoral__UnrecordedState init_value = RAFTORAL__UNRECORDED_STATE__INIT;
   *message = init_value;
-}
-size_t raftoral__unrecorded_state__get_packed_size
-                     (const Raftoral__UnrecordedState *message)
-{
-  assert(message->base.descriptor == &raftoral__unrecorded_state__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__unrecorded_state__pack
-                     (const Raftoral__UnrecordedState *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__unrecorded_state__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__unrecorded_state__pack_to_buffer
-                     (const Raftoral__UnrecordedState *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__unrecorded_state__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__UnrecordedState *
        raftoral__unrecorded_state__unpack
@@ -88,40 +39,11 @@ Raftoral__UnrecordedState *
      protobuf_c_message_unpack (&raftoral__unrecorded_state__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__unrecorded_state__free_unpacked
-                     (Raftoral__UnrecordedState *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__unrecorded_state__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__history_blob__init
                      (Raftoral__HistoryBlob         *message)
 {
   static const Raftoral__HistoryBlob init_value = RAFTORAL__HISTORY_BLOB__INIT;
   *message = init_value;
-}
-size_t raftoral__history_blob__get_packed_size
-                     (const Raftoral__HistoryBlob *message)
-{
-  assert(message->base.descriptor == &raftoral__history_blob__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__history_blob__pack
-                     (const Raftoral__HistoryBlob *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__history_blob__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__history_blob__pack_to_buffer
-                     (const Raftoral__HistoryBlob *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__history_blob__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__HistoryBlob *
        raftoral__history_blob__unpack
@@ -133,40 +55,11 @@ Raftoral__HistoryBlob *
      protobuf_c_message_unpack (&raftoral__history_blob__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__history_blob__free_unpacked
-                     (Raftoral__HistoryBlob *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__history_blob__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__step_origin__init
                      (Raftoral__StepOrigin         *message)
 {
   static const Raftoral__StepOrigin init_value = RAFTORAL__STEP_ORIGIN__INIT;
   *message = init_value;
-}
-size_t raftoral__step_origin__get_packed_size
-                     (const Raftoral__StepOrigin *message)
-{
-  assert(message->base.descriptor == &raftoral__step_origin__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__step_origin__pack
-                     (const Raftoral__StepOrigin *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__step_origin__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__step_origin__pack_to_buffer
-                     (const Raftoral__StepOrigin *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__step_origin__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__StepOrigin *
        raftoral__step_origin__unpack
@@ -178,40 +71,11 @@ Raftoral__StepOrigin *
      protobuf_c_message_unpack (&raftoral__step_origin__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__step_origin__free_unpacked
-                     (Raftoral__StepOrigin *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__step_origin__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__activity_marks__init
                      (Raftoral__ActivityMarks         *message)
 {
   static const Raftoral__ActivityMarks init_value = RAFTORAL__ACTIVITY_MARKS__INIT;
   *message = init_value;
-}
-size_t raftoral__activity_marks__get_packed_size
-                     (const Raftoral__ActivityMarks *message)
-{
-  assert(message->base.descriptor == &raftoral__activity_marks__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__activity_marks__pack
-                     (const Raftoral__ActivityMarks *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__activity_marks__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__activity_marks__pack_to_buffer
-                     (const Raftoral__ActivityMarks *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__activity_marks__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ActivityMarks *
        raftoral__activity_marks__unpack
@@ -223,40 +87,11 @@ Raftoral__ActivityMarks *
      protobuf_c_message_unpack (&raftoral__activity_marks__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__activity_marks__free_unpacked
-                     (Raftoral__ActivityMarks *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__activity_marks__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__recent_update__init
                      (Raftoral__RecentUpdate         *message)
 {
   static const Raftoral__RecentUpdate init_value = RAFTORAL__RECENT_UPDATE__INIT;
   *message = init_value;
-}
-size_t raftoral__recent_update__get_packed_size
-                     (const Raftoral__RecentUpdate *message)
-{
-  assert(message->base.descriptor == &raftoral__recent_update__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__recent_update__pack
-                     (const Raftoral__RecentUpdate *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__recent_update__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__recent_update__pack_to_buffer
-                     (const Raftoral__RecentUpdate *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__recent_update__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__RecentUpdate *
        raftoral__recent_update__unpack
@@ -268,40 +103,11 @@ Raftoral__RecentUpdate *
      protobuf_c_message_unpack (&raftoral__recent_update__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__recent_update__free_unpacked
-                     (Raftoral__RecentUpdate *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__recent_update__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__transferred_object__init
                      (Raftoral__TransferredObject         *message)
 {
   static const Raftoral__TransferredObject init_value = RAFTORAL__TRANSFERRED_OBJECT__INIT;
   *message = init_value;
-}
-size_t raftoral__transferred_object__get_packed_size
-                     (const Raftoral__TransferredObject *message)
-{
-  assert(message->base.descriptor == &raftoral__transferred_object__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__transferred_object__pack
-                     (const Raftoral__TransferredObject *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__transferred_object__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__transferred_object__pack_to_buffer
-                     (const Raftoral__TransferredObject *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__transferred_object__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__TransferredObject *
        raftoral__transferred_object__unpack
@@ -313,40 +119,11 @@ Raftoral__TransferredObject *
      protobuf_c_message_unpack (&raftoral__transferred_object__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__transferred_object__free_unpacked
-                     (Raftoral__TransferredObject *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__transferred_object__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__import_record__init
                      (Raftoral__ImportRecord         *message)
 {
   static const Raftoral__ImportRecord init_value = RAFTORAL__IMPORT_RECORD__INIT;
   *message = init_value;
-}
-size_t raftoral__import_record__get_packed_size
-                     (const Raftoral__ImportRecord *message)
-{
-  assert(message->base.descriptor == &raftoral__import_record__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__import_record__pack
-                     (const Raftoral__ImportRecord *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__import_record__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__import_record__pack_to_buffer
-                     (const Raftoral__ImportRecord *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__import_record__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ImportRecord *
        raftoral__import_record__unpack
@@ -358,40 +135,11 @@ Raftoral__ImportRecord *
      protobuf_c_message_unpack (&raftoral__import_record__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__import_record__free_unpacked
-                     (Raftoral__ImportRecord *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__import_record__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__namespace_gate__init
                      (Raftoral__NamespaceGate         *message)
 {
   static const Raftoral__NamespaceGate init_value = RAFTORAL__NAMESPACE_GATE__INIT;
   *message = init_value;
-}
-size_t raftoral__namespace_gate__get_packed_size
-                     (const Raftoral__NamespaceGate *message)
-{
-  assert(message->base.descriptor == &raftoral__namespace_gate__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__namespace_gate__pack
-                     (const Raftoral__NamespaceGate *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__namespace_gate__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__namespace_gate__pack_to_buffer
-                     (const Raftoral__NamespaceGate *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__namespace_gate__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__NamespaceGate *
        raftoral__namespace_gate__unpack
@@ -403,40 +151,11 @@ Raftoral__NamespaceGate *
      protobuf_c_message_unpack (&raftoral__namespace_gate__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__namespace_gate__free_unpacked
-                     (Raftoral__NamespaceGate *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__namespace_gate__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__closed_class__init
                      (Raftoral__ClosedClass         *message)
 {
   static const Raftoral__ClosedClass init_value = RAFTORAL__CLOSED_CLASS__INIT;
   *message = init_value;
-}
-size_t raftoral__closed_class__get_packed_size
-                     (const Raftoral__ClosedClass *message)
-{
-  assert(message->base.descriptor == &raftoral__closed_class__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__closed_class__pack
-                     (const Raftoral__ClosedClass *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__closed_class__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__closed_class__pack_to_buffer
-                     (const Raftoral__ClosedClass *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__closed_class__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ClosedClass *
        raftoral__closed_class__unpack
@@ -448,40 +167,11 @@ Raftoral__ClosedClass *
      protobuf_c_message_unpack (&raftoral__closed_class__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__closed_class__free_unpacked
-                     (Raftoral__ClosedClass *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__closed_class__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__set_gate_request__init
                      (Raftoral__SetGateRequest         *message)
 {
   static const Raftoral__SetGateRequest init_value = RAFTORAL__SET_GATE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__set_gate_request__get_packed_size
-                     (const Raftoral__SetGateRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__set_gate_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__set_gate_request__pack
-                     (const Raftoral__SetGateRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__set_gate_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__set_gate_request__pack_to_buffer
-                     (const Raftoral__SetGateRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__set_gate_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__SetGateRequest *
        raftoral__set_gate_request__unpack
@@ -493,40 +183,11 @@ Raftoral__SetGateRequest *
      protobuf_c_message_unpack (&raftoral__set_gate_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__set_gate_request__free_unpacked
-                     (Raftoral__SetGateRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__set_gate_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__import_note__init
                      (Raftoral__ImportNote         *message)
 {
   static const Raftoral__ImportNote init_value = RAFTORAL__IMPORT_NOTE__INIT;
   *message = init_value;
-}
-size_t raftoral__import_note__get_packed_size
-                     (const Raftoral__ImportNote *message)
-{
-  assert(message->base.descriptor == &raftoral__import_note__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__import_note__pack
-                     (const Raftoral__ImportNote *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__import_note__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__import_note__pack_to_buffer
-                     (const Raftoral__ImportNote *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__import_note__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ImportNote *
        raftoral__import_note__unpack
@@ -538,40 +199,11 @@ Raftoral__ImportNote *
      protobuf_c_message_unpack (&raftoral__import_note__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__import_note__free_unpacked
-                     (Raftoral__ImportNote *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__import_note__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__begin_import_request__init
                      (Raftoral__BeginImportRequest         *message)
 {
   static const Raftoral__BeginImportRequest init_value = RAFTORAL__BEGIN_IMPORT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__begin_import_request__get_packed_size
-                     (const Raftoral__BeginImportRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__begin_import_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__begin_import_request__pack
-                     (const Raftoral__BeginImportRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__begin_import_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__begin_import_request__pack_to_buffer
-                     (const Raftoral__BeginImportRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__begin_import_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__BeginImportRequest *
        raftoral__begin_import_request__unpack
@@ -583,40 +215,11 @@ Raftoral__BeginImportRequest *
      protobuf_c_message_unpack (&raftoral__begin_import_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__begin_import_request__free_unpacked
-                     (Raftoral__BeginImportRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__begin_import_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_import_request__init
                      (Raftoral__GetImportRequest         *message)
 {
   static const Raftoral__GetImportRequest init_value = RAFTORAL__GET_IMPORT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_import_request__get_packed_size
-                     (const Raftoral__GetImportRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_import_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_import_request__pack
-                     (const Raftoral__GetImportRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_import_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_import_request__pack_to_buffer
-                     (const Raftoral__GetImportRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_import_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetImportRequest *
        raftoral__get_import_request__unpack
@@ -628,40 +231,11 @@ Raftoral__GetImportRequest *
      protobuf_c_message_unpack (&raftoral__get_import_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_import_request__free_unpacked
-                     (Raftoral__GetImportRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_import_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__update_import_request__init
                      (Raftoral__UpdateImportRequest         *message)
 {
   static const Raftoral__UpdateImportRequest init_value = RAFTORAL__UPDATE_IMPORT_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__update_import_request__get_packed_size
-                     (const Raftoral__UpdateImportRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__update_import_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__update_import_request__pack
-                     (const Raftoral__UpdateImportRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__update_import_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__update_import_request__pack_to_buffer
-                     (const Raftoral__UpdateImportRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__update_import_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__UpdateImportRequest *
        raftoral__update_import_request__unpack
@@ -673,40 +247,11 @@ Raftoral__UpdateImportRequest *
      protobuf_c_message_unpack (&raftoral__update_import_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__update_import_request__free_unpacked
-                     (Raftoral__UpdateImportRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__update_import_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__import_runs_request__init
                      (Raftoral__ImportRunsRequest         *message)
 {
   static const Raftoral__ImportRunsRequest init_value = RAFTORAL__IMPORT_RUNS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__import_runs_request__get_packed_size
-                     (const Raftoral__ImportRunsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__import_runs_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__import_runs_request__pack
-                     (const Raftoral__ImportRunsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__import_runs_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__import_runs_request__pack_to_buffer
-                     (const Raftoral__ImportRunsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__import_runs_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ImportRunsRequest *
        raftoral__import_runs_request__unpack
@@ -718,40 +263,11 @@ Raftoral__ImportRunsRequest *
      protobuf_c_message_unpack (&raftoral__import_runs_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__import_runs_request__free_unpacked
-                     (Raftoral__ImportRunsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__import_runs_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__check_runs_request__init
                      (Raftoral__CheckRunsRequest         *message)
 {
   static const Raftoral__CheckRunsRequest init_value = RAFTORAL__CHECK_RUNS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__check_runs_request__get_packed_size
-                     (const Raftoral__CheckRunsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__check_runs_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__check_runs_request__pack
-                     (const Raftoral__CheckRunsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__check_runs_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__check_runs_request__pack_to_buffer
-                     (const Raftoral__CheckRunsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__check_runs_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CheckRunsRequest *
        raftoral__check_runs_request__unpack
@@ -763,40 +279,11 @@ Raftoral__CheckRunsRequest *
      protobuf_c_message_unpack (&raftoral__check_runs_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__check_runs_request__free_unpacked
-                     (Raftoral__CheckRunsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__check_runs_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__upload_run_request__init
                      (Raftoral__UploadRunRequest         *message)
 {
   static const Raftoral__UploadRunRequest init_value = RAFTORAL__UPLOAD_RUN_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__upload_run_request__get_packed_size
-                     (const Raftoral__UploadRunRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__upload_run_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__upload_run_request__pack
-                     (const Raftoral__UploadRunRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__upload_run_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__upload_run_request__pack_to_buffer
-                     (const Raftoral__UploadRunRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__upload_run_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__UploadRunRequest *
        raftoral__upload_run_request__unpack
@@ -808,40 +295,11 @@ Raftoral__UploadRunRequest *
      protobuf_c_message_unpack (&raftoral__upload_run_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__upload_run_request__free_unpacked
-                     (Raftoral__UploadRunRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__upload_run_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__upload_run_response__init
                      (Raftoral__UploadRunResponse         *message)
 {
   static const Raftoral__UploadRunResponse init_value = RAFTORAL__UPLOAD_RUN_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__upload_run_response__get_packed_size
-                     (const Raftoral__UploadRunResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__upload_run_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__upload_run_response__pack
-                     (const Raftoral__UploadRunResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__upload_run_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__upload_run_response__pack_to_buffer
-                     (const Raftoral__UploadRunResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__upload_run_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__UploadRunResponse *
        raftoral__upload_run_response__unpack
@@ -853,40 +311,11 @@ Raftoral__UploadRunResponse *
      protobuf_c_message_unpack (&raftoral__upload_run_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__upload_run_response__free_unpacked
-                     (Raftoral__UploadRunResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__upload_run_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__import_runs_response__init
                      (Raftoral__ImportRunsResponse         *message)
 {
   static const Raftoral__ImportRunsResponse init_value = RAFTORAL__IMPORT_RUNS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__import_runs_response__get_packed_size
-                     (const Raftoral__ImportRunsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__import_runs_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__import_runs_response__pack
-                     (const Raftoral__ImportRunsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__import_runs_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__import_runs_response__pack_to_buffer
-                     (const Raftoral__ImportRunsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__import_runs_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ImportRunsResponse *
        raftoral__import_runs_response__unpack
@@ -898,40 +327,11 @@ Raftoral__ImportRunsResponse *
      protobuf_c_message_unpack (&raftoral__import_runs_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__import_runs_response__free_unpacked
-                     (Raftoral__ImportRunsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__import_runs_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__import_result__init
                      (Raftoral__ImportResult         *message)
 {
   static const Raftoral__ImportResult init_value = RAFTORAL__IMPORT_RESULT__INIT;
   *message = init_value;
-}
-size_t raftoral__import_result__get_packed_size
-                     (const Raftoral__ImportResult *message)
-{
-  assert(message->base.descriptor == &raftoral__import_result__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__import_result__pack
-                     (const Raftoral__ImportResult *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__import_result__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__import_result__pack_to_buffer
-                     (const Raftoral__ImportResult *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__import_result__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ImportResult *
        raftoral__import_result__unpack
@@ -943,40 +343,11 @@ Raftoral__ImportResult *
      protobuf_c_message_unpack (&raftoral__import_result__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__import_result__free_unpacked
-                     (Raftoral__ImportResult *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__import_result__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__held_run__init
                      (Raftoral__HeldRun         *message)
 {
   static const Raftoral__HeldRun init_value = RAFTORAL__HELD_RUN__INIT;
   *message = init_value;
-}
-size_t raftoral__held_run__get_packed_size
-                     (const Raftoral__HeldRun *message)
-{
-  assert(message->base.descriptor == &raftoral__held_run__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__held_run__pack
-                     (const Raftoral__HeldRun *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__held_run__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__held_run__pack_to_buffer
-                     (const Raftoral__HeldRun *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__held_run__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__HeldRun *
        raftoral__held_run__unpack
@@ -988,40 +359,11 @@ Raftoral__HeldRun *
      protobuf_c_message_unpack (&raftoral__held_run__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__held_run__free_unpacked
-                     (Raftoral__HeldRun *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__held_run__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__mark_runs_request__init
                      (Raftoral__MarkRunsRequest         *message)
 {
   static const Raftoral__MarkRunsRequest init_value = RAFTORAL__MARK_RUNS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__mark_runs_request__get_packed_size
-                     (const Raftoral__MarkRunsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__mark_runs_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__mark_runs_request__pack
-                     (const Raftoral__MarkRunsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__mark_runs_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__mark_runs_request__pack_to_buffer
-                     (const Raftoral__MarkRunsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__mark_runs_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__MarkRunsRequest *
        raftoral__mark_runs_request__unpack
@@ -1033,40 +375,11 @@ Raftoral__MarkRunsRequest *
      protobuf_c_message_unpack (&raftoral__mark_runs_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__mark_runs_request__free_unpacked
-                     (Raftoral__MarkRunsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__mark_runs_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__resolve_held_runs_request__init
                      (Raftoral__ResolveHeldRunsRequest         *message)
 {
   static const Raftoral__ResolveHeldRunsRequest init_value = RAFTORAL__RESOLVE_HELD_RUNS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__resolve_held_runs_request__get_packed_size
-                     (const Raftoral__ResolveHeldRunsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__resolve_held_runs_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__resolve_held_runs_request__pack
-                     (const Raftoral__ResolveHeldRunsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__resolve_held_runs_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__resolve_held_runs_request__pack_to_buffer
-                     (const Raftoral__ResolveHeldRunsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__resolve_held_runs_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ResolveHeldRunsRequest *
        raftoral__resolve_held_runs_request__unpack
@@ -1078,40 +391,11 @@ Raftoral__ResolveHeldRunsRequest *
      protobuf_c_message_unpack (&raftoral__resolve_held_runs_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__resolve_held_runs_request__free_unpacked
-                     (Raftoral__ResolveHeldRunsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__resolve_held_runs_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_held_runs_request__init
                      (Raftoral__ListHeldRunsRequest         *message)
 {
   static const Raftoral__ListHeldRunsRequest init_value = RAFTORAL__LIST_HELD_RUNS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__list_held_runs_request__get_packed_size
-                     (const Raftoral__ListHeldRunsRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__list_held_runs_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_held_runs_request__pack
-                     (const Raftoral__ListHeldRunsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_held_runs_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_held_runs_request__pack_to_buffer
-                     (const Raftoral__ListHeldRunsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_held_runs_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListHeldRunsRequest *
        raftoral__list_held_runs_request__unpack
@@ -1123,40 +407,11 @@ Raftoral__ListHeldRunsRequest *
      protobuf_c_message_unpack (&raftoral__list_held_runs_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_held_runs_request__free_unpacked
-                     (Raftoral__ListHeldRunsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_held_runs_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__list_held_runs_response__init
                      (Raftoral__ListHeldRunsResponse         *message)
 {
   static const Raftoral__ListHeldRunsResponse init_value = RAFTORAL__LIST_HELD_RUNS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__list_held_runs_response__get_packed_size
-                     (const Raftoral__ListHeldRunsResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__list_held_runs_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__list_held_runs_response__pack
-                     (const Raftoral__ListHeldRunsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__list_held_runs_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__list_held_runs_response__pack_to_buffer
-                     (const Raftoral__ListHeldRunsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__list_held_runs_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListHeldRunsResponse *
        raftoral__list_held_runs_response__unpack
@@ -1168,40 +423,11 @@ Raftoral__ListHeldRunsResponse *
      protobuf_c_message_unpack (&raftoral__list_held_runs_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__list_held_runs_response__free_unpacked
-                     (Raftoral__ListHeldRunsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__list_held_runs_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__check_schedule_request__init
                      (Raftoral__CheckScheduleRequest         *message)
 {
   static const Raftoral__CheckScheduleRequest init_value = RAFTORAL__CHECK_SCHEDULE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__check_schedule_request__get_packed_size
-                     (const Raftoral__CheckScheduleRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__check_schedule_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__check_schedule_request__pack
-                     (const Raftoral__CheckScheduleRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__check_schedule_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__check_schedule_request__pack_to_buffer
-                     (const Raftoral__CheckScheduleRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__check_schedule_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CheckScheduleRequest *
        raftoral__check_schedule_request__unpack
@@ -1213,40 +439,11 @@ Raftoral__CheckScheduleRequest *
      protobuf_c_message_unpack (&raftoral__check_schedule_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__check_schedule_request__free_unpacked
-                     (Raftoral__CheckScheduleRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__check_schedule_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__check_schedule_response__init
                      (Raftoral__CheckScheduleResponse         *message)
 {
   static const Raftoral__CheckScheduleResponse init_value = RAFTORAL__CHECK_SCHEDULE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__check_schedule_response__get_packed_size
-                     (const Raftoral__CheckScheduleResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__check_schedule_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__check_schedule_response__pack
-                     (const Raftoral__CheckScheduleResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__check_schedule_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__check_schedule_response__pack_to_buffer
-                     (const Raftoral__CheckScheduleResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__check_schedule_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__CheckScheduleResponse *
        raftoral__check_schedule_response__unpack
@@ -1258,40 +455,11 @@ Raftoral__CheckScheduleResponse *
      protobuf_c_message_unpack (&raftoral__check_schedule_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__check_schedule_response__free_unpacked
-                     (Raftoral__CheckScheduleResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__check_schedule_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__import_schedule_request__init
                      (Raftoral__ImportScheduleRequest         *message)
 {
   static const Raftoral__ImportScheduleRequest init_value = RAFTORAL__IMPORT_SCHEDULE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__import_schedule_request__get_packed_size
-                     (const Raftoral__ImportScheduleRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__import_schedule_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__import_schedule_request__pack
-                     (const Raftoral__ImportScheduleRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__import_schedule_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__import_schedule_request__pack_to_buffer
-                     (const Raftoral__ImportScheduleRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__import_schedule_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ImportScheduleRequest *
        raftoral__import_schedule_request__unpack
@@ -1303,40 +471,11 @@ Raftoral__ImportScheduleRequest *
      protobuf_c_message_unpack (&raftoral__import_schedule_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__import_schedule_request__free_unpacked
-                     (Raftoral__ImportScheduleRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__import_schedule_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__import_version_queue_request__init
                      (Raftoral__ImportVersionQueueRequest         *message)
 {
   static const Raftoral__ImportVersionQueueRequest init_value = RAFTORAL__IMPORT_VERSION_QUEUE_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__import_version_queue_request__get_packed_size
-                     (const Raftoral__ImportVersionQueueRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__import_version_queue_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__import_version_queue_request__pack
-                     (const Raftoral__ImportVersionQueueRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__import_version_queue_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__import_version_queue_request__pack_to_buffer
-                     (const Raftoral__ImportVersionQueueRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__import_version_queue_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ImportVersionQueueRequest *
        raftoral__import_version_queue_request__unpack
@@ -1348,40 +487,11 @@ Raftoral__ImportVersionQueueRequest *
      protobuf_c_message_unpack (&raftoral__import_version_queue_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__import_version_queue_request__free_unpacked
-                     (Raftoral__ImportVersionQueueRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__import_version_queue_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__import_setting_response__init
                      (Raftoral__ImportSettingResponse         *message)
 {
   static const Raftoral__ImportSettingResponse init_value = RAFTORAL__IMPORT_SETTING_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__import_setting_response__get_packed_size
-                     (const Raftoral__ImportSettingResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__import_setting_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__import_setting_response__pack
-                     (const Raftoral__ImportSettingResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__import_setting_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__import_setting_response__pack_to_buffer
-                     (const Raftoral__ImportSettingResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__import_setting_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ImportSettingResponse *
        raftoral__import_setting_response__unpack
@@ -1392,15 +502,6 @@ Raftoral__ImportSettingResponse *
   return (Raftoral__ImportSettingResponse *)
      protobuf_c_message_unpack (&raftoral__import_setting_response__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__import_setting_response__free_unpacked
-                     (Raftoral__ImportSettingResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__import_setting_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__transferred_run__field_descriptors[12] =
 {

@@ -13,26 +13,6 @@ void   raftoral__worker_heartbeat_extension__init
   static const Raftoral__WorkerHeartbeatExtension init_value = RAFTORAL__WORKER_HEARTBEAT_EXTENSION__INIT;
   *message = init_value;
 }
-size_t raftoral__worker_heartbeat_extension__get_packed_size
-                     (const Raftoral__WorkerHeartbeatExtension *message)
-{
-  assert(message->base.descriptor == &raftoral__worker_heartbeat_extension__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__worker_heartbeat_extension__pack
-                     (const Raftoral__WorkerHeartbeatExtension *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__worker_heartbeat_extension__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__worker_heartbeat_extension__pack_to_buffer
-                     (const Raftoral__WorkerHeartbeatExtension *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__worker_heartbeat_extension__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__WorkerHeartbeatExtension *
        raftoral__worker_heartbeat_extension__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Raftoral__WorkerHeartbeatExtension *
      protobuf_c_message_unpack (&raftoral__worker_heartbeat_extension__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__worker_heartbeat_extension__free_unpacked
-                     (Raftoral__WorkerHeartbeatExtension *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__worker_heartbeat_extension__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__worker_app__init
                      (Raftoral__WorkerApp         *message)
 {
   static const Raftoral__WorkerApp init_value = RAFTORAL__WORKER_APP__INIT;
   *message = init_value;
-}
-size_t raftoral__worker_app__get_packed_size
-                     (const Raftoral__WorkerApp *message)
-{
-  assert(message->base.descriptor == &raftoral__worker_app__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__worker_app__pack
-                     (const Raftoral__WorkerApp *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__worker_app__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__worker_app__pack_to_buffer
-                     (const Raftoral__WorkerApp *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__worker_app__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__WorkerApp *
        raftoral__worker_app__unpack
@@ -88,40 +39,11 @@ Raftoral__WorkerApp *
      protobuf_c_message_unpack (&raftoral__worker_app__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__worker_app__free_unpacked
-                     (Raftoral__WorkerApp *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__worker_app__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_workers_request__init
                      (Raftoral__GetWorkersRequest         *message)
 {
   static const Raftoral__GetWorkersRequest init_value = RAFTORAL__GET_WORKERS_REQUEST__INIT;
   *message = init_value;
-}
-size_t raftoral__get_workers_request__get_packed_size
-                     (const Raftoral__GetWorkersRequest *message)
-{
-  assert(message->base.descriptor == &raftoral__get_workers_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_workers_request__pack
-                     (const Raftoral__GetWorkersRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_workers_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_workers_request__pack_to_buffer
-                     (const Raftoral__GetWorkersRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_workers_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetWorkersRequest *
        raftoral__get_workers_request__unpack
@@ -133,40 +55,11 @@ Raftoral__GetWorkersRequest *
      protobuf_c_message_unpack (&raftoral__get_workers_request__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_workers_request__free_unpacked
-                     (Raftoral__GetWorkersRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_workers_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__get_workers_response__init
                      (Raftoral__GetWorkersResponse         *message)
 {
   static const Raftoral__GetWorkersResponse init_value = RAFTORAL__GET_WORKERS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t raftoral__get_workers_response__get_packed_size
-                     (const Raftoral__GetWorkersResponse *message)
-{
-  assert(message->base.descriptor == &raftoral__get_workers_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__get_workers_response__pack
-                     (const Raftoral__GetWorkersResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__get_workers_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__get_workers_response__pack_to_buffer
-                     (const Raftoral__GetWorkersResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__get_workers_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__GetWorkersResponse *
        raftoral__get_workers_response__unpack
@@ -178,40 +71,11 @@ Raftoral__GetWorkersResponse *
      protobuf_c_message_unpack (&raftoral__get_workers_response__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__get_workers_response__free_unpacked
-                     (Raftoral__GetWorkersResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__get_workers_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__listed_worker__init
                      (Raftoral__ListedWorker         *message)
 {
   static const Raftoral__ListedWorker init_value = RAFTORAL__LISTED_WORKER__INIT;
   *message = init_value;
-}
-size_t raftoral__listed_worker__get_packed_size
-                     (const Raftoral__ListedWorker *message)
-{
-  assert(message->base.descriptor == &raftoral__listed_worker__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__listed_worker__pack
-                     (const Raftoral__ListedWorker *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__listed_worker__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__listed_worker__pack_to_buffer
-                     (const Raftoral__ListedWorker *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__listed_worker__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__ListedWorker *
        raftoral__listed_worker__unpack
@@ -223,40 +87,11 @@ Raftoral__ListedWorker *
      protobuf_c_message_unpack (&raftoral__listed_worker__descriptor,
                                 allocator, len, data);
 }
-void   raftoral__listed_worker__free_unpacked
-                     (Raftoral__ListedWorker *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__listed_worker__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__worker_slots__init
                      (Raftoral__WorkerSlots         *message)
 {
   static const Raftoral__WorkerSlots init_value = RAFTORAL__WORKER_SLOTS__INIT;
   *message = init_value;
-}
-size_t raftoral__worker_slots__get_packed_size
-                     (const Raftoral__WorkerSlots *message)
-{
-  assert(message->base.descriptor == &raftoral__worker_slots__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__worker_slots__pack
-                     (const Raftoral__WorkerSlots *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__worker_slots__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__worker_slots__pack_to_buffer
-                     (const Raftoral__WorkerSlots *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__worker_slots__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Raftoral__WorkerSlots *
        raftoral__worker_slots__unpack
@@ -267,15 +102,6 @@ Raftoral__WorkerSlots *
   return (Raftoral__WorkerSlots *)
      protobuf_c_message_unpack (&raftoral__worker_slots__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__worker_slots__free_unpacked
-                     (Raftoral__WorkerSlots *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__worker_slots__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__worker_heartbeat_extension__field_descriptors[1] =
 {

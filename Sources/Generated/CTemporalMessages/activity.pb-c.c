@@ -13,26 +13,6 @@ void   temporal__api__activity__v1__activity_options__init
   static const Temporal__Api__Activity__V1__ActivityOptions init_value = TEMPORAL__API__ACTIVITY__V1__ACTIVITY_OPTIONS__INIT;
   *message = init_value;
 }
-size_t temporal__api__activity__v1__activity_options__get_packed_size
-                     (const Temporal__Api__Activity__V1__ActivityOptions *message)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_options__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__activity__v1__activity_options__pack
-                     (const Temporal__Api__Activity__V1__ActivityOptions *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_options__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__activity__v1__activity_options__pack_to_buffer
-                     (const Temporal__Api__Activity__V1__ActivityOptions *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_options__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Activity__V1__ActivityOptions *
        temporal__api__activity__v1__activity_options__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Activity__V1__ActivityOptions *
      protobuf_c_message_unpack (&temporal__api__activity__v1__activity_options__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__activity__v1__activity_options__free_unpacked
-                     (Temporal__Api__Activity__V1__ActivityOptions *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_options__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__activity__v1__activity_execution_outcome__init
                      (Temporal__Api__Activity__V1__ActivityExecutionOutcome         *message)
 {
   static const Temporal__Api__Activity__V1__ActivityExecutionOutcome init_value = TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_OUTCOME__INIT;
   *message = init_value;
-}
-size_t temporal__api__activity__v1__activity_execution_outcome__get_packed_size
-                     (const Temporal__Api__Activity__V1__ActivityExecutionOutcome *message)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_outcome__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__activity__v1__activity_execution_outcome__pack
-                     (const Temporal__Api__Activity__V1__ActivityExecutionOutcome *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_outcome__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__activity__v1__activity_execution_outcome__pack_to_buffer
-                     (const Temporal__Api__Activity__V1__ActivityExecutionOutcome *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_outcome__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Activity__V1__ActivityExecutionOutcome *
        temporal__api__activity__v1__activity_execution_outcome__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Activity__V1__ActivityExecutionOutcome *
      protobuf_c_message_unpack (&temporal__api__activity__v1__activity_execution_outcome__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__activity__v1__activity_execution_outcome__free_unpacked
-                     (Temporal__Api__Activity__V1__ActivityExecutionOutcome *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_outcome__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__activity__v1__activity_execution_info__init
                      (Temporal__Api__Activity__V1__ActivityExecutionInfo         *message)
 {
   static const Temporal__Api__Activity__V1__ActivityExecutionInfo init_value = TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__activity__v1__activity_execution_info__get_packed_size
-                     (const Temporal__Api__Activity__V1__ActivityExecutionInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__activity__v1__activity_execution_info__pack
-                     (const Temporal__Api__Activity__V1__ActivityExecutionInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__activity__v1__activity_execution_info__pack_to_buffer
-                     (const Temporal__Api__Activity__V1__ActivityExecutionInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Activity__V1__ActivityExecutionInfo *
        temporal__api__activity__v1__activity_execution_info__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Activity__V1__ActivityExecutionInfo *
      protobuf_c_message_unpack (&temporal__api__activity__v1__activity_execution_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__activity__v1__activity_execution_info__free_unpacked
-                     (Temporal__Api__Activity__V1__ActivityExecutionInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__activity__v1__activity_execution_list_info__init
                      (Temporal__Api__Activity__V1__ActivityExecutionListInfo         *message)
 {
   static const Temporal__Api__Activity__V1__ActivityExecutionListInfo init_value = TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_LIST_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__activity__v1__activity_execution_list_info__get_packed_size
-                     (const Temporal__Api__Activity__V1__ActivityExecutionListInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_list_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__activity__v1__activity_execution_list_info__pack
-                     (const Temporal__Api__Activity__V1__ActivityExecutionListInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_list_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__activity__v1__activity_execution_list_info__pack_to_buffer
-                     (const Temporal__Api__Activity__V1__ActivityExecutionListInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_list_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Activity__V1__ActivityExecutionListInfo *
        temporal__api__activity__v1__activity_execution_list_info__unpack
@@ -177,15 +70,6 @@ Temporal__Api__Activity__V1__ActivityExecutionListInfo *
   return (Temporal__Api__Activity__V1__ActivityExecutionListInfo *)
      protobuf_c_message_unpack (&temporal__api__activity__v1__activity_execution_list_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__activity__v1__activity_execution_list_info__free_unpacked
-                     (Temporal__Api__Activity__V1__ActivityExecutionListInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_list_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__activity__v1__callback_info__activity_closed__init
                      (Temporal__Api__Activity__V1__CallbackInfo__ActivityClosed         *message)
@@ -205,26 +89,6 @@ void   temporal__api__activity__v1__callback_info__init
   static const Temporal__Api__Activity__V1__CallbackInfo init_value = TEMPORAL__API__ACTIVITY__V1__CALLBACK_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__activity__v1__callback_info__get_packed_size
-                     (const Temporal__Api__Activity__V1__CallbackInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__callback_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__activity__v1__callback_info__pack
-                     (const Temporal__Api__Activity__V1__CallbackInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__callback_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__activity__v1__callback_info__pack_to_buffer
-                     (const Temporal__Api__Activity__V1__CallbackInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__activity__v1__callback_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Activity__V1__CallbackInfo *
        temporal__api__activity__v1__callback_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -234,15 +98,6 @@ Temporal__Api__Activity__V1__CallbackInfo *
   return (Temporal__Api__Activity__V1__CallbackInfo *)
      protobuf_c_message_unpack (&temporal__api__activity__v1__callback_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__activity__v1__callback_info__free_unpacked
-                     (Temporal__Api__Activity__V1__CallbackInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__activity__v1__callback_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_options__field_descriptors[8] =
 {

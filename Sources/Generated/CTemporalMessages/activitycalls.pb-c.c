@@ -13,26 +13,6 @@ void   temporal__api__workflowservice__v1__start_activity_execution_request__ini
   static const Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__START_ACTIVITY_EXECUTION_REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__start_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_activity_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__start_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_activity_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__start_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_activity_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest *
        temporal__api__workflowservice__v1__start_activity_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__start_activity_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__start_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_activity_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__start_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__START_ACTIVITY_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__start_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_activity_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__start_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_activity_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__start_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_activity_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse *
        temporal__api__workflowservice__v1__start_activity_execution_response__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__start_activity_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__start_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_activity_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_ACTIVITY_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_activity_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_activity_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_activity_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest *
        temporal__api__workflowservice__v1__describe_activity_execution_request__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_activity_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_activity_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_ACTIVITY_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_activity_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_activity_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_activity_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse *
        temporal__api__workflowservice__v1__describe_activity_execution_response__unpack
@@ -178,40 +71,11 @@ Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_activity_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_activity_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__poll_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_ACTIVITY_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__poll_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__poll_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__poll_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest *
        temporal__api__workflowservice__v1__poll_activity_execution_request__unpack
@@ -223,40 +87,11 @@ Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_activity_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__poll_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__poll_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_ACTIVITY_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__poll_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__poll_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__poll_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse *
        temporal__api__workflowservice__v1__poll_activity_execution_response__unpack
@@ -268,40 +103,11 @@ Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_activity_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__poll_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_activity_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_ACTIVITY_EXECUTIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_activity_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_activity_executions_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_activity_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_activity_executions_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_activity_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_activity_executions_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest *
        temporal__api__workflowservice__v1__list_activity_executions_request__unpack
@@ -313,40 +119,11 @@ Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_activity_executions_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_activity_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_activity_executions_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_activity_executions_response__init
                      (Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_ACTIVITY_EXECUTIONS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_activity_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_activity_executions_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_activity_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_activity_executions_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_activity_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_activity_executions_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse *
        temporal__api__workflowservice__v1__list_activity_executions_response__unpack
@@ -358,40 +135,11 @@ Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_activity_executions_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_activity_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_activity_executions_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__count_activity_executions_request__init
                      (Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__COUNT_ACTIVITY_EXECUTIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__count_activity_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_activity_executions_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__count_activity_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_activity_executions_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__count_activity_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_activity_executions_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest *
        temporal__api__workflowservice__v1__count_activity_executions_request__unpack
@@ -402,15 +150,6 @@ Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest *
   return (Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__count_activity_executions_request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__count_activity_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_activity_executions_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__count_activity_executions_response__aggregation_group__init
                      (Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse__AggregationGroup         *message)
@@ -424,26 +163,6 @@ void   temporal__api__workflowservice__v1__count_activity_executions_response__i
   static const Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__COUNT_ACTIVITY_EXECUTIONS_RESPONSE__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__count_activity_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_activity_executions_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__count_activity_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_activity_executions_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__count_activity_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_activity_executions_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse *
        temporal__api__workflowservice__v1__count_activity_executions_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -454,40 +173,11 @@ Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__count_activity_executions_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__count_activity_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_activity_executions_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__request_cancel_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__REQUEST_CANCEL_ACTIVITY_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__request_cancel_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_activity_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__request_cancel_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_activity_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__request_cancel_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_activity_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest *
        temporal__api__workflowservice__v1__request_cancel_activity_execution_request__unpack
@@ -499,40 +189,11 @@ Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__request_cancel_activity_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__request_cancel_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_activity_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__request_cancel_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__REQUEST_CANCEL_ACTIVITY_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__request_cancel_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_activity_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__request_cancel_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_activity_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__request_cancel_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_activity_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse *
        temporal__api__workflowservice__v1__request_cancel_activity_execution_response__unpack
@@ -544,40 +205,11 @@ Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__request_cancel_activity_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__request_cancel_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_activity_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__terminate_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__TERMINATE_ACTIVITY_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__terminate_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_activity_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__terminate_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_activity_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__terminate_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_activity_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest *
        temporal__api__workflowservice__v1__terminate_activity_execution_request__unpack
@@ -589,40 +221,11 @@ Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__terminate_activity_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__terminate_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_activity_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__terminate_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__TERMINATE_ACTIVITY_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__terminate_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_activity_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__terminate_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_activity_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__terminate_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_activity_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse *
        temporal__api__workflowservice__v1__terminate_activity_execution_response__unpack
@@ -634,40 +237,11 @@ Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__terminate_activity_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__terminate_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_activity_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__delete_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_ACTIVITY_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__delete_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_activity_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__delete_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_activity_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__delete_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_activity_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest *
        temporal__api__workflowservice__v1__delete_activity_execution_request__unpack
@@ -679,40 +253,11 @@ Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_activity_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__delete_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_activity_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__delete_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_ACTIVITY_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__delete_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_activity_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__delete_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_activity_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__delete_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_activity_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse *
        temporal__api__workflowservice__v1__delete_activity_execution_response__unpack
@@ -723,15 +268,6 @@ Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse *
   return (Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_activity_execution_response__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__delete_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_activity_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_activity_execution_request__field_descriptors[22] =
 {

@@ -13,26 +13,6 @@ void   temporal__api__batch__v1__batch_operation_info__init
   static const Temporal__Api__Batch__V1__BatchOperationInfo init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__batch__v1__batch_operation_info__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__batch__v1__batch_operation_info__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__batch__v1__batch_operation_info__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Batch__V1__BatchOperationInfo *
        temporal__api__batch__v1__batch_operation_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Batch__V1__BatchOperationInfo *
      protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__batch__v1__batch_operation_info__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__batch__v1__batch_operation_termination__init
                      (Temporal__Api__Batch__V1__BatchOperationTermination         *message)
 {
   static const Temporal__Api__Batch__V1__BatchOperationTermination init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_TERMINATION__INIT;
   *message = init_value;
-}
-size_t temporal__api__batch__v1__batch_operation_termination__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationTermination *message)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_termination__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__batch__v1__batch_operation_termination__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationTermination *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_termination__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__batch__v1__batch_operation_termination__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationTermination *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_termination__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Batch__V1__BatchOperationTermination *
        temporal__api__batch__v1__batch_operation_termination__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Batch__V1__BatchOperationTermination *
      protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_termination__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__batch__v1__batch_operation_termination__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationTermination *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_termination__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__batch__v1__batch_operation_cancel_activities__init
                      (Temporal__Api__Batch__V1__BatchOperationCancelActivities         *message)
 {
   static const Temporal__Api__Batch__V1__BatchOperationCancelActivities init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_CANCEL_ACTIVITIES__INIT;
   *message = init_value;
-}
-size_t temporal__api__batch__v1__batch_operation_cancel_activities__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationCancelActivities *message)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_cancel_activities__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__batch__v1__batch_operation_cancel_activities__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationCancelActivities *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_cancel_activities__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__batch__v1__batch_operation_cancel_activities__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationCancelActivities *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_cancel_activities__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Batch__V1__BatchOperationCancelActivities *
        temporal__api__batch__v1__batch_operation_cancel_activities__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Batch__V1__BatchOperationCancelActivities *
      protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_cancel_activities__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__batch__v1__batch_operation_cancel_activities__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationCancelActivities *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_cancel_activities__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__batch__v1__batch_operation_terminate_activities__init
                      (Temporal__Api__Batch__V1__BatchOperationTerminateActivities         *message)
 {
   static const Temporal__Api__Batch__V1__BatchOperationTerminateActivities init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_TERMINATE_ACTIVITIES__INIT;
   *message = init_value;
-}
-size_t temporal__api__batch__v1__batch_operation_terminate_activities__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationTerminateActivities *message)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_terminate_activities__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__batch__v1__batch_operation_terminate_activities__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationTerminateActivities *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_terminate_activities__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__batch__v1__batch_operation_terminate_activities__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationTerminateActivities *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_terminate_activities__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Batch__V1__BatchOperationTerminateActivities *
        temporal__api__batch__v1__batch_operation_terminate_activities__unpack
@@ -178,40 +71,11 @@ Temporal__Api__Batch__V1__BatchOperationTerminateActivities *
      protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_terminate_activities__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__batch__v1__batch_operation_terminate_activities__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationTerminateActivities *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_terminate_activities__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__batch__v1__batch_operation_delete_activities__init
                      (Temporal__Api__Batch__V1__BatchOperationDeleteActivities         *message)
 {
   static const Temporal__Api__Batch__V1__BatchOperationDeleteActivities init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_DELETE_ACTIVITIES__INIT;
   *message = init_value;
-}
-size_t temporal__api__batch__v1__batch_operation_delete_activities__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationDeleteActivities *message)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_delete_activities__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__batch__v1__batch_operation_delete_activities__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationDeleteActivities *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_delete_activities__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__batch__v1__batch_operation_delete_activities__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationDeleteActivities *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_delete_activities__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Batch__V1__BatchOperationDeleteActivities *
        temporal__api__batch__v1__batch_operation_delete_activities__unpack
@@ -223,40 +87,11 @@ Temporal__Api__Batch__V1__BatchOperationDeleteActivities *
      protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_delete_activities__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__batch__v1__batch_operation_delete_activities__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationDeleteActivities *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_delete_activities__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__batch__v1__batch_operation_signal__init
                      (Temporal__Api__Batch__V1__BatchOperationSignal         *message)
 {
   static const Temporal__Api__Batch__V1__BatchOperationSignal init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_SIGNAL__INIT;
   *message = init_value;
-}
-size_t temporal__api__batch__v1__batch_operation_signal__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationSignal *message)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_signal__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__batch__v1__batch_operation_signal__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationSignal *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_signal__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__batch__v1__batch_operation_signal__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationSignal *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_signal__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Batch__V1__BatchOperationSignal *
        temporal__api__batch__v1__batch_operation_signal__unpack
@@ -268,40 +103,11 @@ Temporal__Api__Batch__V1__BatchOperationSignal *
      protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_signal__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__batch__v1__batch_operation_signal__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationSignal *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_signal__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__batch__v1__batch_operation_cancellation__init
                      (Temporal__Api__Batch__V1__BatchOperationCancellation         *message)
 {
   static const Temporal__Api__Batch__V1__BatchOperationCancellation init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_CANCELLATION__INIT;
   *message = init_value;
-}
-size_t temporal__api__batch__v1__batch_operation_cancellation__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationCancellation *message)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_cancellation__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__batch__v1__batch_operation_cancellation__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationCancellation *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_cancellation__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__batch__v1__batch_operation_cancellation__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationCancellation *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_cancellation__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Batch__V1__BatchOperationCancellation *
        temporal__api__batch__v1__batch_operation_cancellation__unpack
@@ -313,40 +119,11 @@ Temporal__Api__Batch__V1__BatchOperationCancellation *
      protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_cancellation__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__batch__v1__batch_operation_cancellation__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationCancellation *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_cancellation__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__batch__v1__batch_operation_deletion__init
                      (Temporal__Api__Batch__V1__BatchOperationDeletion         *message)
 {
   static const Temporal__Api__Batch__V1__BatchOperationDeletion init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_DELETION__INIT;
   *message = init_value;
-}
-size_t temporal__api__batch__v1__batch_operation_deletion__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationDeletion *message)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_deletion__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__batch__v1__batch_operation_deletion__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationDeletion *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_deletion__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__batch__v1__batch_operation_deletion__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationDeletion *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_deletion__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Batch__V1__BatchOperationDeletion *
        temporal__api__batch__v1__batch_operation_deletion__unpack
@@ -358,40 +135,11 @@ Temporal__Api__Batch__V1__BatchOperationDeletion *
      protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_deletion__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__batch__v1__batch_operation_deletion__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationDeletion *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_deletion__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__batch__v1__batch_operation_reset__init
                      (Temporal__Api__Batch__V1__BatchOperationReset         *message)
 {
   static const Temporal__Api__Batch__V1__BatchOperationReset init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_RESET__INIT;
   *message = init_value;
-}
-size_t temporal__api__batch__v1__batch_operation_reset__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationReset *message)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_reset__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__batch__v1__batch_operation_reset__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationReset *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_reset__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__batch__v1__batch_operation_reset__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationReset *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_reset__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Batch__V1__BatchOperationReset *
        temporal__api__batch__v1__batch_operation_reset__unpack
@@ -403,40 +151,11 @@ Temporal__Api__Batch__V1__BatchOperationReset *
      protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_reset__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__batch__v1__batch_operation_reset__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationReset *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_reset__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__batch__v1__batch_operation_update_workflow_execution_options__init
                      (Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions         *message)
 {
   static const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_UPDATE_WORKFLOW_EXECUTION_OPTIONS__INIT;
   *message = init_value;
-}
-size_t temporal__api__batch__v1__batch_operation_update_workflow_execution_options__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *message)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__batch__v1__batch_operation_update_workflow_execution_options__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__batch__v1__batch_operation_update_workflow_execution_options__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *
        temporal__api__batch__v1__batch_operation_update_workflow_execution_options__unpack
@@ -448,40 +167,11 @@ Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *
      protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__batch__v1__batch_operation_update_workflow_execution_options__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__batch__v1__batch_operation_unpause_activities__init
                      (Temporal__Api__Batch__V1__BatchOperationUnpauseActivities         *message)
 {
   static const Temporal__Api__Batch__V1__BatchOperationUnpauseActivities init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_UNPAUSE_ACTIVITIES__INIT;
   *message = init_value;
-}
-size_t temporal__api__batch__v1__batch_operation_unpause_activities__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationUnpauseActivities *message)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_unpause_activities__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__batch__v1__batch_operation_unpause_activities__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationUnpauseActivities *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_unpause_activities__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__batch__v1__batch_operation_unpause_activities__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationUnpauseActivities *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_unpause_activities__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Batch__V1__BatchOperationUnpauseActivities *
        temporal__api__batch__v1__batch_operation_unpause_activities__unpack
@@ -493,40 +183,11 @@ Temporal__Api__Batch__V1__BatchOperationUnpauseActivities *
      protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_unpause_activities__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__batch__v1__batch_operation_unpause_activities__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationUnpauseActivities *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_unpause_activities__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__batch__v1__batch_operation_reset_activities__init
                      (Temporal__Api__Batch__V1__BatchOperationResetActivities         *message)
 {
   static const Temporal__Api__Batch__V1__BatchOperationResetActivities init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_RESET_ACTIVITIES__INIT;
   *message = init_value;
-}
-size_t temporal__api__batch__v1__batch_operation_reset_activities__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationResetActivities *message)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_reset_activities__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__batch__v1__batch_operation_reset_activities__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationResetActivities *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_reset_activities__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__batch__v1__batch_operation_reset_activities__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationResetActivities *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_reset_activities__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Batch__V1__BatchOperationResetActivities *
        temporal__api__batch__v1__batch_operation_reset_activities__unpack
@@ -538,40 +199,11 @@ Temporal__Api__Batch__V1__BatchOperationResetActivities *
      protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_reset_activities__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__batch__v1__batch_operation_reset_activities__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationResetActivities *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_reset_activities__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__batch__v1__batch_operation_update_activity_options__init
                      (Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions         *message)
 {
   static const Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_UPDATE_ACTIVITY_OPTIONS__INIT;
   *message = init_value;
-}
-size_t temporal__api__batch__v1__batch_operation_update_activity_options__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions *message)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_update_activity_options__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__batch__v1__batch_operation_update_activity_options__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_update_activity_options__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__batch__v1__batch_operation_update_activity_options__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_update_activity_options__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions *
        temporal__api__batch__v1__batch_operation_update_activity_options__unpack
@@ -582,15 +214,6 @@ Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions *
   return (Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions *)
      protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_update_activity_options__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__batch__v1__batch_operation_update_activity_options__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_update_activity_options__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__batch__v1__batch_operation_info__field_descriptors[5] =
 {

@@ -13,26 +13,6 @@ void   temporal__api__callback__v1__callback_info__init
   static const Temporal__Api__Callback__V1__CallbackInfo init_value = TEMPORAL__API__CALLBACK__V1__CALLBACK_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__callback__v1__callback_info__get_packed_size
-                     (const Temporal__Api__Callback__V1__CallbackInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__callback__v1__callback_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__callback__v1__callback_info__pack
-                     (const Temporal__Api__Callback__V1__CallbackInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__callback__v1__callback_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__callback__v1__callback_info__pack_to_buffer
-                     (const Temporal__Api__Callback__V1__CallbackInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__callback__v1__callback_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Callback__V1__CallbackInfo *
        temporal__api__callback__v1__callback_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -42,15 +22,6 @@ Temporal__Api__Callback__V1__CallbackInfo *
   return (Temporal__Api__Callback__V1__CallbackInfo *)
      protobuf_c_message_unpack (&temporal__api__callback__v1__callback_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__callback__v1__callback_info__free_unpacked
-                     (Temporal__Api__Callback__V1__CallbackInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__callback__v1__callback_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__callback__v1__callback_info__field_descriptors[8] =
 {

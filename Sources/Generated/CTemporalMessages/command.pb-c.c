@@ -13,26 +13,6 @@ void   temporal__api__command__v1__command__init
   static const Temporal__Api__Command__V1__Command init_value = TEMPORAL__API__COMMAND__V1__COMMAND__INIT;
   *message = init_value;
 }
-size_t temporal__api__command__v1__command__get_packed_size
-                     (const Temporal__Api__Command__V1__Command *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__command__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__command__pack
-                     (const Temporal__Api__Command__V1__Command *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__command__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__command__pack_to_buffer
-                     (const Temporal__Api__Command__V1__Command *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__command__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Command__V1__Command *
        temporal__api__command__v1__command__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Command__V1__Command *
      protobuf_c_message_unpack (&temporal__api__command__v1__command__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__command__free_unpacked
-                     (Temporal__Api__Command__V1__Command *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__command__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__schedule_activity_task_command_attributes__init
                      (Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__SCHEDULE_ACTIVITY_TASK_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__schedule_activity_task_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__schedule_activity_task_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__schedule_activity_task_command_attributes__pack
-                     (const Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__schedule_activity_task_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__schedule_activity_task_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__schedule_activity_task_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes *
        temporal__api__command__v1__schedule_activity_task_command_attributes__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes *
      protobuf_c_message_unpack (&temporal__api__command__v1__schedule_activity_task_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__schedule_activity_task_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__schedule_activity_task_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__request_cancel_activity_task_command_attributes__init
                      (Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__REQUEST_CANCEL_ACTIVITY_TASK_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__request_cancel_activity_task_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_activity_task_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__request_cancel_activity_task_command_attributes__pack
-                     (const Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_activity_task_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__request_cancel_activity_task_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_activity_task_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes *
        temporal__api__command__v1__request_cancel_activity_task_command_attributes__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes *
      protobuf_c_message_unpack (&temporal__api__command__v1__request_cancel_activity_task_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__request_cancel_activity_task_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_activity_task_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__start_timer_command_attributes__init
                      (Temporal__Api__Command__V1__StartTimerCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__StartTimerCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__START_TIMER_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__start_timer_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__StartTimerCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__start_timer_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__start_timer_command_attributes__pack
-                     (const Temporal__Api__Command__V1__StartTimerCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__start_timer_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__start_timer_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__StartTimerCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__start_timer_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__StartTimerCommandAttributes *
        temporal__api__command__v1__start_timer_command_attributes__unpack
@@ -178,40 +71,11 @@ Temporal__Api__Command__V1__StartTimerCommandAttributes *
      protobuf_c_message_unpack (&temporal__api__command__v1__start_timer_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__start_timer_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__StartTimerCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__start_timer_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__cancel_timer_command_attributes__init
                      (Temporal__Api__Command__V1__CancelTimerCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__CancelTimerCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__CANCEL_TIMER_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__cancel_timer_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__CancelTimerCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__cancel_timer_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__cancel_timer_command_attributes__pack
-                     (const Temporal__Api__Command__V1__CancelTimerCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__cancel_timer_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__cancel_timer_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__CancelTimerCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__cancel_timer_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__CancelTimerCommandAttributes *
        temporal__api__command__v1__cancel_timer_command_attributes__unpack
@@ -223,40 +87,11 @@ Temporal__Api__Command__V1__CancelTimerCommandAttributes *
      protobuf_c_message_unpack (&temporal__api__command__v1__cancel_timer_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__cancel_timer_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__CancelTimerCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__cancel_timer_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__complete_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__COMPLETE_WORKFLOW_EXECUTION_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__complete_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__complete_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__complete_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__complete_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__complete_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__complete_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__complete_workflow_execution_command_attributes__unpack
@@ -268,40 +103,11 @@ Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes *
      protobuf_c_message_unpack (&temporal__api__command__v1__complete_workflow_execution_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__complete_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__complete_workflow_execution_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__fail_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__FAIL_WORKFLOW_EXECUTION_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__fail_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__fail_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__fail_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__fail_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__fail_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__fail_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__fail_workflow_execution_command_attributes__unpack
@@ -313,40 +119,11 @@ Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes *
      protobuf_c_message_unpack (&temporal__api__command__v1__fail_workflow_execution_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__fail_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__fail_workflow_execution_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__cancel_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__CANCEL_WORKFLOW_EXECUTION_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__cancel_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__cancel_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__cancel_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__cancel_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__cancel_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__cancel_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__cancel_workflow_execution_command_attributes__unpack
@@ -357,15 +134,6 @@ Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes *
   return (Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes *)
      protobuf_c_message_unpack (&temporal__api__command__v1__cancel_workflow_execution_command_attributes__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__command__v1__cancel_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__cancel_workflow_execution_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__command__v1__record_marker_command_attributes__details_entry__init
                      (Temporal__Api__Command__V1__RecordMarkerCommandAttributes__DetailsEntry         *message)
@@ -379,26 +147,6 @@ void   temporal__api__command__v1__record_marker_command_attributes__init
   static const Temporal__Api__Command__V1__RecordMarkerCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__RECORD_MARKER_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
 }
-size_t temporal__api__command__v1__record_marker_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__RecordMarkerCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__record_marker_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__record_marker_command_attributes__pack
-                     (const Temporal__Api__Command__V1__RecordMarkerCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__record_marker_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__record_marker_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__RecordMarkerCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__record_marker_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Command__V1__RecordMarkerCommandAttributes *
        temporal__api__command__v1__record_marker_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
@@ -409,40 +157,11 @@ Temporal__Api__Command__V1__RecordMarkerCommandAttributes *
      protobuf_c_message_unpack (&temporal__api__command__v1__record_marker_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__record_marker_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__RecordMarkerCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__record_marker_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__init
                      (Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__UPSERT_WORKFLOW_SEARCH_ATTRIBUTES_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__pack
-                     (const Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes *
        temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__unpack
@@ -454,40 +173,11 @@ Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes *
      protobuf_c_message_unpack (&temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__modify_workflow_properties_command_attributes__init
                      (Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__MODIFY_WORKFLOW_PROPERTIES_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__modify_workflow_properties_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__modify_workflow_properties_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__modify_workflow_properties_command_attributes__pack
-                     (const Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__modify_workflow_properties_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__modify_workflow_properties_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__modify_workflow_properties_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes *
        temporal__api__command__v1__modify_workflow_properties_command_attributes__unpack
@@ -499,40 +189,11 @@ Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes *
      protobuf_c_message_unpack (&temporal__api__command__v1__modify_workflow_properties_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__modify_workflow_properties_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__modify_workflow_properties_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__CONTINUE_AS_NEW_WORKFLOW_EXECUTION_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__unpack
@@ -544,40 +205,11 @@ Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes *
      protobuf_c_message_unpack (&temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__start_child_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__START_CHILD_WORKFLOW_EXECUTION_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__start_child_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__start_child_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__start_child_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__start_child_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__start_child_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__start_child_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__start_child_workflow_execution_command_attributes__unpack
@@ -589,40 +221,11 @@ Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes *
      protobuf_c_message_unpack (&temporal__api__command__v1__start_child_workflow_execution_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__start_child_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__start_child_workflow_execution_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__signal_external_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__SIGNAL_EXTERNAL_WORKFLOW_EXECUTION_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__signal_external_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__signal_external_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__signal_external_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__signal_external_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__signal_external_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__signal_external_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__signal_external_workflow_execution_command_attributes__unpack
@@ -634,40 +237,11 @@ Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes *
      protobuf_c_message_unpack (&temporal__api__command__v1__signal_external_workflow_execution_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__signal_external_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__signal_external_workflow_execution_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__unpack
@@ -679,40 +253,11 @@ Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttribu
      protobuf_c_message_unpack (&temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__protocol_message_command_attributes__init
                      (Temporal__Api__Command__V1__ProtocolMessageCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__ProtocolMessageCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__PROTOCOL_MESSAGE_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__protocol_message_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__ProtocolMessageCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__protocol_message_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__protocol_message_command_attributes__pack
-                     (const Temporal__Api__Command__V1__ProtocolMessageCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__protocol_message_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__protocol_message_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__ProtocolMessageCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__protocol_message_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__ProtocolMessageCommandAttributes *
        temporal__api__command__v1__protocol_message_command_attributes__unpack
@@ -723,15 +268,6 @@ Temporal__Api__Command__V1__ProtocolMessageCommandAttributes *
   return (Temporal__Api__Command__V1__ProtocolMessageCommandAttributes *)
      protobuf_c_message_unpack (&temporal__api__command__v1__protocol_message_command_attributes__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__command__v1__protocol_message_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__ProtocolMessageCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__protocol_message_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__init
                      (Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry         *message)
@@ -745,26 +281,6 @@ void   temporal__api__command__v1__schedule_nexus_operation_command_attributes__
   static const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__SCHEDULE_NEXUS_OPERATION_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
 }
-size_t temporal__api__command__v1__schedule_nexus_operation_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__schedule_nexus_operation_command_attributes__pack
-                     (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__schedule_nexus_operation_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *
        temporal__api__command__v1__schedule_nexus_operation_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
@@ -775,40 +291,11 @@ Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *
      protobuf_c_message_unpack (&temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__command__v1__schedule_nexus_operation_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__init
                      (Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes         *message)
 {
   static const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__REQUEST_CANCEL_NEXUS_OPERATION_COMMAND_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__pack
-                     (const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *
        temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__unpack
@@ -819,15 +306,6 @@ Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *
   return (Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *)
      protobuf_c_message_unpack (&temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__command__v1__command__field_descriptors[19] =
 {

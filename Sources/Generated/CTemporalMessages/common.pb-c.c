@@ -13,26 +13,6 @@ void   temporal__api__common__v1__duration__init
   static const Temporal__Api__Common__V1__Duration init_value = TEMPORAL__API__COMMON__V1__DURATION__INIT;
   *message = init_value;
 }
-size_t temporal__api__common__v1__duration__get_packed_size
-                     (const Temporal__Api__Common__V1__Duration *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__duration__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__duration__pack
-                     (const Temporal__Api__Common__V1__Duration *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__duration__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__duration__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Duration *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__duration__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Common__V1__Duration *
        temporal__api__common__v1__duration__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Common__V1__Duration *
      protobuf_c_message_unpack (&temporal__api__common__v1__duration__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__duration__free_unpacked
-                     (Temporal__Api__Common__V1__Duration *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__duration__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__timestamp__init
                      (Temporal__Api__Common__V1__Timestamp         *message)
 {
   static const Temporal__Api__Common__V1__Timestamp init_value = TEMPORAL__API__COMMON__V1__TIMESTAMP__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__timestamp__get_packed_size
-                     (const Temporal__Api__Common__V1__Timestamp *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__timestamp__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__timestamp__pack
-                     (const Temporal__Api__Common__V1__Timestamp *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__timestamp__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__timestamp__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Timestamp *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__timestamp__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__Timestamp *
        temporal__api__common__v1__timestamp__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Common__V1__Timestamp *
      protobuf_c_message_unpack (&temporal__api__common__v1__timestamp__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__timestamp__free_unpacked
-                     (Temporal__Api__Common__V1__Timestamp *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__timestamp__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__double_value__init
                      (Temporal__Api__Common__V1__DoubleValue         *message)
 {
   static const Temporal__Api__Common__V1__DoubleValue init_value = TEMPORAL__API__COMMON__V1__DOUBLE_VALUE__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__double_value__get_packed_size
-                     (const Temporal__Api__Common__V1__DoubleValue *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__double_value__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__double_value__pack
-                     (const Temporal__Api__Common__V1__DoubleValue *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__double_value__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__double_value__pack_to_buffer
-                     (const Temporal__Api__Common__V1__DoubleValue *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__double_value__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__DoubleValue *
        temporal__api__common__v1__double_value__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Common__V1__DoubleValue *
      protobuf_c_message_unpack (&temporal__api__common__v1__double_value__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__double_value__free_unpacked
-                     (Temporal__Api__Common__V1__DoubleValue *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__double_value__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__any__init
                      (Temporal__Api__Common__V1__Any         *message)
 {
   static const Temporal__Api__Common__V1__Any init_value = TEMPORAL__API__COMMON__V1__ANY__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__any__get_packed_size
-                     (const Temporal__Api__Common__V1__Any *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__any__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__any__pack
-                     (const Temporal__Api__Common__V1__Any *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__any__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__any__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Any *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__any__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__Any *
        temporal__api__common__v1__any__unpack
@@ -178,40 +71,11 @@ Temporal__Api__Common__V1__Any *
      protobuf_c_message_unpack (&temporal__api__common__v1__any__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__any__free_unpacked
-                     (Temporal__Api__Common__V1__Any *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__any__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__field_mask__init
                      (Temporal__Api__Common__V1__FieldMask         *message)
 {
   static const Temporal__Api__Common__V1__FieldMask init_value = TEMPORAL__API__COMMON__V1__FIELD_MASK__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__field_mask__get_packed_size
-                     (const Temporal__Api__Common__V1__FieldMask *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__field_mask__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__field_mask__pack
-                     (const Temporal__Api__Common__V1__FieldMask *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__field_mask__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__field_mask__pack_to_buffer
-                     (const Temporal__Api__Common__V1__FieldMask *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__field_mask__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__FieldMask *
        temporal__api__common__v1__field_mask__unpack
@@ -223,40 +87,11 @@ Temporal__Api__Common__V1__FieldMask *
      protobuf_c_message_unpack (&temporal__api__common__v1__field_mask__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__field_mask__free_unpacked
-                     (Temporal__Api__Common__V1__FieldMask *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__field_mask__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__workflow_execution__init
                      (Temporal__Api__Common__V1__WorkflowExecution         *message)
 {
   static const Temporal__Api__Common__V1__WorkflowExecution init_value = TEMPORAL__API__COMMON__V1__WORKFLOW_EXECUTION__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__workflow_execution__get_packed_size
-                     (const Temporal__Api__Common__V1__WorkflowExecution *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__workflow_execution__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__workflow_execution__pack
-                     (const Temporal__Api__Common__V1__WorkflowExecution *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__workflow_execution__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__workflow_execution__pack_to_buffer
-                     (const Temporal__Api__Common__V1__WorkflowExecution *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__workflow_execution__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__WorkflowExecution *
        temporal__api__common__v1__workflow_execution__unpack
@@ -268,40 +103,11 @@ Temporal__Api__Common__V1__WorkflowExecution *
      protobuf_c_message_unpack (&temporal__api__common__v1__workflow_execution__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__workflow_execution__free_unpacked
-                     (Temporal__Api__Common__V1__WorkflowExecution *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__workflow_execution__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__workflow_type__init
                      (Temporal__Api__Common__V1__WorkflowType         *message)
 {
   static const Temporal__Api__Common__V1__WorkflowType init_value = TEMPORAL__API__COMMON__V1__WORKFLOW_TYPE__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__workflow_type__get_packed_size
-                     (const Temporal__Api__Common__V1__WorkflowType *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__workflow_type__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__workflow_type__pack
-                     (const Temporal__Api__Common__V1__WorkflowType *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__workflow_type__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__workflow_type__pack_to_buffer
-                     (const Temporal__Api__Common__V1__WorkflowType *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__workflow_type__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__WorkflowType *
        temporal__api__common__v1__workflow_type__unpack
@@ -313,40 +119,11 @@ Temporal__Api__Common__V1__WorkflowType *
      protobuf_c_message_unpack (&temporal__api__common__v1__workflow_type__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__workflow_type__free_unpacked
-                     (Temporal__Api__Common__V1__WorkflowType *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__workflow_type__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__activity_type__init
                      (Temporal__Api__Common__V1__ActivityType         *message)
 {
   static const Temporal__Api__Common__V1__ActivityType init_value = TEMPORAL__API__COMMON__V1__ACTIVITY_TYPE__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__activity_type__get_packed_size
-                     (const Temporal__Api__Common__V1__ActivityType *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__activity_type__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__activity_type__pack
-                     (const Temporal__Api__Common__V1__ActivityType *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__activity_type__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__activity_type__pack_to_buffer
-                     (const Temporal__Api__Common__V1__ActivityType *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__activity_type__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__ActivityType *
        temporal__api__common__v1__activity_type__unpack
@@ -358,40 +135,11 @@ Temporal__Api__Common__V1__ActivityType *
      protobuf_c_message_unpack (&temporal__api__common__v1__activity_type__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__activity_type__free_unpacked
-                     (Temporal__Api__Common__V1__ActivityType *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__activity_type__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__worker_version_capabilities__init
                      (Temporal__Api__Common__V1__WorkerVersionCapabilities         *message)
 {
   static const Temporal__Api__Common__V1__WorkerVersionCapabilities init_value = TEMPORAL__API__COMMON__V1__WORKER_VERSION_CAPABILITIES__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__worker_version_capabilities__get_packed_size
-                     (const Temporal__Api__Common__V1__WorkerVersionCapabilities *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__worker_version_capabilities__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__worker_version_capabilities__pack
-                     (const Temporal__Api__Common__V1__WorkerVersionCapabilities *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__worker_version_capabilities__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__worker_version_capabilities__pack_to_buffer
-                     (const Temporal__Api__Common__V1__WorkerVersionCapabilities *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__worker_version_capabilities__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__WorkerVersionCapabilities *
        temporal__api__common__v1__worker_version_capabilities__unpack
@@ -403,40 +151,11 @@ Temporal__Api__Common__V1__WorkerVersionCapabilities *
      protobuf_c_message_unpack (&temporal__api__common__v1__worker_version_capabilities__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__worker_version_capabilities__free_unpacked
-                     (Temporal__Api__Common__V1__WorkerVersionCapabilities *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__worker_version_capabilities__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__worker_version_stamp__init
                      (Temporal__Api__Common__V1__WorkerVersionStamp         *message)
 {
   static const Temporal__Api__Common__V1__WorkerVersionStamp init_value = TEMPORAL__API__COMMON__V1__WORKER_VERSION_STAMP__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__worker_version_stamp__get_packed_size
-                     (const Temporal__Api__Common__V1__WorkerVersionStamp *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__worker_version_stamp__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__worker_version_stamp__pack
-                     (const Temporal__Api__Common__V1__WorkerVersionStamp *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__worker_version_stamp__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__worker_version_stamp__pack_to_buffer
-                     (const Temporal__Api__Common__V1__WorkerVersionStamp *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__worker_version_stamp__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__WorkerVersionStamp *
        temporal__api__common__v1__worker_version_stamp__unpack
@@ -447,15 +166,6 @@ Temporal__Api__Common__V1__WorkerVersionStamp *
   return (Temporal__Api__Common__V1__WorkerVersionStamp *)
      protobuf_c_message_unpack (&temporal__api__common__v1__worker_version_stamp__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__common__v1__worker_version_stamp__free_unpacked
-                     (Temporal__Api__Common__V1__WorkerVersionStamp *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__worker_version_stamp__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__common__v1__payload__metadata_entry__init
                      (Temporal__Api__Common__V1__Payload__MetadataEntry         *message)
@@ -469,26 +179,6 @@ void   temporal__api__common__v1__payload__init
   static const Temporal__Api__Common__V1__Payload init_value = TEMPORAL__API__COMMON__V1__PAYLOAD__INIT;
   *message = init_value;
 }
-size_t temporal__api__common__v1__payload__get_packed_size
-                     (const Temporal__Api__Common__V1__Payload *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__payload__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__payload__pack
-                     (const Temporal__Api__Common__V1__Payload *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__payload__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__payload__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Payload *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__payload__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Common__V1__Payload *
        temporal__api__common__v1__payload__unpack
                      (ProtobufCAllocator  *allocator,
@@ -499,40 +189,11 @@ Temporal__Api__Common__V1__Payload *
      protobuf_c_message_unpack (&temporal__api__common__v1__payload__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__payload__free_unpacked
-                     (Temporal__Api__Common__V1__Payload *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__payload__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__payloads__init
                      (Temporal__Api__Common__V1__Payloads         *message)
 {
   static const Temporal__Api__Common__V1__Payloads init_value = TEMPORAL__API__COMMON__V1__PAYLOADS__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__payloads__get_packed_size
-                     (const Temporal__Api__Common__V1__Payloads *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__payloads__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__payloads__pack
-                     (const Temporal__Api__Common__V1__Payloads *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__payloads__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__payloads__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Payloads *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__payloads__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__Payloads *
        temporal__api__common__v1__payloads__unpack
@@ -543,15 +204,6 @@ Temporal__Api__Common__V1__Payloads *
   return (Temporal__Api__Common__V1__Payloads *)
      protobuf_c_message_unpack (&temporal__api__common__v1__payloads__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__common__v1__payloads__free_unpacked
-                     (Temporal__Api__Common__V1__Payloads *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__payloads__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__common__v1__memo__fields_entry__init
                      (Temporal__Api__Common__V1__Memo__FieldsEntry         *message)
@@ -565,26 +217,6 @@ void   temporal__api__common__v1__memo__init
   static const Temporal__Api__Common__V1__Memo init_value = TEMPORAL__API__COMMON__V1__MEMO__INIT;
   *message = init_value;
 }
-size_t temporal__api__common__v1__memo__get_packed_size
-                     (const Temporal__Api__Common__V1__Memo *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__memo__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__memo__pack
-                     (const Temporal__Api__Common__V1__Memo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__memo__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__memo__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Memo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__memo__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Common__V1__Memo *
        temporal__api__common__v1__memo__unpack
                      (ProtobufCAllocator  *allocator,
@@ -594,15 +226,6 @@ Temporal__Api__Common__V1__Memo *
   return (Temporal__Api__Common__V1__Memo *)
      protobuf_c_message_unpack (&temporal__api__common__v1__memo__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__common__v1__memo__free_unpacked
-                     (Temporal__Api__Common__V1__Memo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__memo__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__common__v1__search_attributes__indexed_fields_entry__init
                      (Temporal__Api__Common__V1__SearchAttributes__IndexedFieldsEntry         *message)
@@ -616,26 +239,6 @@ void   temporal__api__common__v1__search_attributes__init
   static const Temporal__Api__Common__V1__SearchAttributes init_value = TEMPORAL__API__COMMON__V1__SEARCH_ATTRIBUTES__INIT;
   *message = init_value;
 }
-size_t temporal__api__common__v1__search_attributes__get_packed_size
-                     (const Temporal__Api__Common__V1__SearchAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__search_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__search_attributes__pack
-                     (const Temporal__Api__Common__V1__SearchAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__search_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__search_attributes__pack_to_buffer
-                     (const Temporal__Api__Common__V1__SearchAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__search_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Common__V1__SearchAttributes *
        temporal__api__common__v1__search_attributes__unpack
                      (ProtobufCAllocator  *allocator,
@@ -646,40 +249,11 @@ Temporal__Api__Common__V1__SearchAttributes *
      protobuf_c_message_unpack (&temporal__api__common__v1__search_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__search_attributes__free_unpacked
-                     (Temporal__Api__Common__V1__SearchAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__search_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__retry_policy__init
                      (Temporal__Api__Common__V1__RetryPolicy         *message)
 {
   static const Temporal__Api__Common__V1__RetryPolicy init_value = TEMPORAL__API__COMMON__V1__RETRY_POLICY__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__retry_policy__get_packed_size
-                     (const Temporal__Api__Common__V1__RetryPolicy *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__retry_policy__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__retry_policy__pack
-                     (const Temporal__Api__Common__V1__RetryPolicy *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__retry_policy__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__retry_policy__pack_to_buffer
-                     (const Temporal__Api__Common__V1__RetryPolicy *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__retry_policy__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__RetryPolicy *
        temporal__api__common__v1__retry_policy__unpack
@@ -691,40 +265,11 @@ Temporal__Api__Common__V1__RetryPolicy *
      protobuf_c_message_unpack (&temporal__api__common__v1__retry_policy__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__retry_policy__free_unpacked
-                     (Temporal__Api__Common__V1__RetryPolicy *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__retry_policy__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__execution__init
                      (Temporal__Api__Common__V1__Execution         *message)
 {
   static const Temporal__Api__Common__V1__Execution init_value = TEMPORAL__API__COMMON__V1__EXECUTION__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__execution__get_packed_size
-                     (const Temporal__Api__Common__V1__Execution *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__execution__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__execution__pack
-                     (const Temporal__Api__Common__V1__Execution *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__execution__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__execution__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Execution *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__execution__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__Execution *
        temporal__api__common__v1__execution__unpack
@@ -736,40 +281,11 @@ Temporal__Api__Common__V1__Execution *
      protobuf_c_message_unpack (&temporal__api__common__v1__execution__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__execution__free_unpacked
-                     (Temporal__Api__Common__V1__Execution *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__execution__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__reset_options__init
                      (Temporal__Api__Common__V1__ResetOptions         *message)
 {
   static const Temporal__Api__Common__V1__ResetOptions init_value = TEMPORAL__API__COMMON__V1__RESET_OPTIONS__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__reset_options__get_packed_size
-                     (const Temporal__Api__Common__V1__ResetOptions *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__reset_options__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__reset_options__pack
-                     (const Temporal__Api__Common__V1__ResetOptions *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__reset_options__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__reset_options__pack_to_buffer
-                     (const Temporal__Api__Common__V1__ResetOptions *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__reset_options__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__ResetOptions *
        temporal__api__common__v1__reset_options__unpack
@@ -781,40 +297,11 @@ Temporal__Api__Common__V1__ResetOptions *
      protobuf_c_message_unpack (&temporal__api__common__v1__reset_options__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__common__v1__reset_options__free_unpacked
-                     (Temporal__Api__Common__V1__ResetOptions *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__reset_options__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__common__v1__priority__init
                      (Temporal__Api__Common__V1__Priority         *message)
 {
   static const Temporal__Api__Common__V1__Priority init_value = TEMPORAL__API__COMMON__V1__PRIORITY__INIT;
   *message = init_value;
-}
-size_t temporal__api__common__v1__priority__get_packed_size
-                     (const Temporal__Api__Common__V1__Priority *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__priority__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__priority__pack
-                     (const Temporal__Api__Common__V1__Priority *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__priority__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__priority__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Priority *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__priority__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Common__V1__Priority *
        temporal__api__common__v1__priority__unpack
@@ -825,15 +312,6 @@ Temporal__Api__Common__V1__Priority *
   return (Temporal__Api__Common__V1__Priority *)
      protobuf_c_message_unpack (&temporal__api__common__v1__priority__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__common__v1__priority__free_unpacked
-                     (Temporal__Api__Common__V1__Priority *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__priority__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__common__v1__link__workflow_event__event_reference__init
                      (Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference         *message)
@@ -877,26 +355,6 @@ void   temporal__api__common__v1__link__init
   static const Temporal__Api__Common__V1__Link init_value = TEMPORAL__API__COMMON__V1__LINK__INIT;
   *message = init_value;
 }
-size_t temporal__api__common__v1__link__get_packed_size
-                     (const Temporal__Api__Common__V1__Link *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__link__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__link__pack
-                     (const Temporal__Api__Common__V1__Link *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__link__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__link__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Link *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__link__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Common__V1__Link *
        temporal__api__common__v1__link__unpack
                      (ProtobufCAllocator  *allocator,
@@ -906,15 +364,6 @@ Temporal__Api__Common__V1__Link *
   return (Temporal__Api__Common__V1__Link *)
      protobuf_c_message_unpack (&temporal__api__common__v1__link__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__common__v1__link__free_unpacked
-                     (Temporal__Api__Common__V1__Link *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__link__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__common__v1__callback__nexus__header_entry__init
                      (Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry         *message)
@@ -934,26 +383,6 @@ void   temporal__api__common__v1__callback__init
   static const Temporal__Api__Common__V1__Callback init_value = TEMPORAL__API__COMMON__V1__CALLBACK__INIT;
   *message = init_value;
 }
-size_t temporal__api__common__v1__callback__get_packed_size
-                     (const Temporal__Api__Common__V1__Callback *message)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__callback__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__common__v1__callback__pack
-                     (const Temporal__Api__Common__V1__Callback *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__callback__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__common__v1__callback__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Callback *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__common__v1__callback__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Common__V1__Callback *
        temporal__api__common__v1__callback__unpack
                      (ProtobufCAllocator  *allocator,
@@ -963,15 +392,6 @@ Temporal__Api__Common__V1__Callback *
   return (Temporal__Api__Common__V1__Callback *)
      protobuf_c_message_unpack (&temporal__api__common__v1__callback__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__common__v1__callback__free_unpacked
-                     (Temporal__Api__Common__V1__Callback *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__common__v1__callback__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__common__v1__duration__field_descriptors[2] =
 {

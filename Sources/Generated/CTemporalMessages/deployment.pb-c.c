@@ -13,26 +13,6 @@ void   temporal__api__deployment__v1__worker_deployment_options__init
   static const Temporal__Api__Deployment__V1__WorkerDeploymentOptions init_value = TEMPORAL__API__DEPLOYMENT__V1__WORKER_DEPLOYMENT_OPTIONS__INIT;
   *message = init_value;
 }
-size_t temporal__api__deployment__v1__worker_deployment_options__get_packed_size
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentOptions *message)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_options__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__deployment__v1__worker_deployment_options__pack
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentOptions *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_options__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__deployment__v1__worker_deployment_options__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentOptions *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_options__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Deployment__V1__WorkerDeploymentOptions *
        temporal__api__deployment__v1__worker_deployment_options__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Deployment__V1__WorkerDeploymentOptions *
      protobuf_c_message_unpack (&temporal__api__deployment__v1__worker_deployment_options__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__deployment__v1__worker_deployment_options__free_unpacked
-                     (Temporal__Api__Deployment__V1__WorkerDeploymentOptions *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_options__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__deployment__v1__worker_deployment_version__init
                      (Temporal__Api__Deployment__V1__WorkerDeploymentVersion         *message)
 {
   static const Temporal__Api__Deployment__V1__WorkerDeploymentVersion init_value = TEMPORAL__API__DEPLOYMENT__V1__WORKER_DEPLOYMENT_VERSION__INIT;
   *message = init_value;
-}
-size_t temporal__api__deployment__v1__worker_deployment_version__get_packed_size
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentVersion *message)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_version__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__deployment__v1__worker_deployment_version__pack
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentVersion *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_version__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__deployment__v1__worker_deployment_version__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentVersion *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_version__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Deployment__V1__WorkerDeploymentVersion *
        temporal__api__deployment__v1__worker_deployment_version__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Deployment__V1__WorkerDeploymentVersion *
      protobuf_c_message_unpack (&temporal__api__deployment__v1__worker_deployment_version__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__deployment__v1__worker_deployment_version__free_unpacked
-                     (Temporal__Api__Deployment__V1__WorkerDeploymentVersion *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_version__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__deployment__v1__deployment__init
                      (Temporal__Api__Deployment__V1__Deployment         *message)
 {
   static const Temporal__Api__Deployment__V1__Deployment init_value = TEMPORAL__API__DEPLOYMENT__V1__DEPLOYMENT__INIT;
   *message = init_value;
-}
-size_t temporal__api__deployment__v1__deployment__get_packed_size
-                     (const Temporal__Api__Deployment__V1__Deployment *message)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__deployment__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__deployment__v1__deployment__pack
-                     (const Temporal__Api__Deployment__V1__Deployment *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__deployment__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__deployment__v1__deployment__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__Deployment *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__deployment__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Deployment__V1__Deployment *
        temporal__api__deployment__v1__deployment__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Deployment__V1__Deployment *
      protobuf_c_message_unpack (&temporal__api__deployment__v1__deployment__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__deployment__v1__deployment__free_unpacked
-                     (Temporal__Api__Deployment__V1__Deployment *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__deployment__v1__deployment__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__deployment__v1__routing_config__init
                      (Temporal__Api__Deployment__V1__RoutingConfig         *message)
 {
   static const Temporal__Api__Deployment__V1__RoutingConfig init_value = TEMPORAL__API__DEPLOYMENT__V1__ROUTING_CONFIG__INIT;
   *message = init_value;
-}
-size_t temporal__api__deployment__v1__routing_config__get_packed_size
-                     (const Temporal__Api__Deployment__V1__RoutingConfig *message)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__routing_config__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__deployment__v1__routing_config__pack
-                     (const Temporal__Api__Deployment__V1__RoutingConfig *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__routing_config__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__deployment__v1__routing_config__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__RoutingConfig *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__routing_config__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Deployment__V1__RoutingConfig *
        temporal__api__deployment__v1__routing_config__unpack
@@ -178,40 +71,11 @@ Temporal__Api__Deployment__V1__RoutingConfig *
      protobuf_c_message_unpack (&temporal__api__deployment__v1__routing_config__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__deployment__v1__routing_config__free_unpacked
-                     (Temporal__Api__Deployment__V1__RoutingConfig *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__deployment__v1__routing_config__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__deployment__v1__version_drainage_info__init
                      (Temporal__Api__Deployment__V1__VersionDrainageInfo         *message)
 {
   static const Temporal__Api__Deployment__V1__VersionDrainageInfo init_value = TEMPORAL__API__DEPLOYMENT__V1__VERSION_DRAINAGE_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__deployment__v1__version_drainage_info__get_packed_size
-                     (const Temporal__Api__Deployment__V1__VersionDrainageInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__version_drainage_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__deployment__v1__version_drainage_info__pack
-                     (const Temporal__Api__Deployment__V1__VersionDrainageInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__version_drainage_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__deployment__v1__version_drainage_info__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__VersionDrainageInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__version_drainage_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Deployment__V1__VersionDrainageInfo *
        temporal__api__deployment__v1__version_drainage_info__unpack
@@ -222,15 +86,6 @@ Temporal__Api__Deployment__V1__VersionDrainageInfo *
   return (Temporal__Api__Deployment__V1__VersionDrainageInfo *)
      protobuf_c_message_unpack (&temporal__api__deployment__v1__version_drainage_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__deployment__v1__version_drainage_info__free_unpacked
-                     (Temporal__Api__Deployment__V1__VersionDrainageInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__deployment__v1__version_drainage_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__deployment__v1__version_metadata__entries_entry__init
                      (Temporal__Api__Deployment__V1__VersionMetadata__EntriesEntry         *message)
@@ -244,26 +99,6 @@ void   temporal__api__deployment__v1__version_metadata__init
   static const Temporal__Api__Deployment__V1__VersionMetadata init_value = TEMPORAL__API__DEPLOYMENT__V1__VERSION_METADATA__INIT;
   *message = init_value;
 }
-size_t temporal__api__deployment__v1__version_metadata__get_packed_size
-                     (const Temporal__Api__Deployment__V1__VersionMetadata *message)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__version_metadata__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__deployment__v1__version_metadata__pack
-                     (const Temporal__Api__Deployment__V1__VersionMetadata *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__version_metadata__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__deployment__v1__version_metadata__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__VersionMetadata *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__version_metadata__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Deployment__V1__VersionMetadata *
        temporal__api__deployment__v1__version_metadata__unpack
                      (ProtobufCAllocator  *allocator,
@@ -273,15 +108,6 @@ Temporal__Api__Deployment__V1__VersionMetadata *
   return (Temporal__Api__Deployment__V1__VersionMetadata *)
      protobuf_c_message_unpack (&temporal__api__deployment__v1__version_metadata__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__deployment__v1__version_metadata__free_unpacked
-                     (Temporal__Api__Deployment__V1__VersionMetadata *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__deployment__v1__version_metadata__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__deployment__v1__worker_deployment_info__worker_deployment_version_summary__init
                      (Temporal__Api__Deployment__V1__WorkerDeploymentInfo__WorkerDeploymentVersionSummary         *message)
@@ -295,26 +121,6 @@ void   temporal__api__deployment__v1__worker_deployment_info__init
   static const Temporal__Api__Deployment__V1__WorkerDeploymentInfo init_value = TEMPORAL__API__DEPLOYMENT__V1__WORKER_DEPLOYMENT_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__deployment__v1__worker_deployment_info__get_packed_size
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__deployment__v1__worker_deployment_info__pack
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__deployment__v1__worker_deployment_info__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Deployment__V1__WorkerDeploymentInfo *
        temporal__api__deployment__v1__worker_deployment_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -324,15 +130,6 @@ Temporal__Api__Deployment__V1__WorkerDeploymentInfo *
   return (Temporal__Api__Deployment__V1__WorkerDeploymentInfo *)
      protobuf_c_message_unpack (&temporal__api__deployment__v1__worker_deployment_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__deployment__v1__worker_deployment_info__free_unpacked
-                     (Temporal__Api__Deployment__V1__WorkerDeploymentInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__deployment__v1__worker_deployment_version_info__version_task_queue_info__init
                      (Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo__VersionTaskQueueInfo         *message)
@@ -346,26 +143,6 @@ void   temporal__api__deployment__v1__worker_deployment_version_info__init
   static const Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo init_value = TEMPORAL__API__DEPLOYMENT__V1__WORKER_DEPLOYMENT_VERSION_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__deployment__v1__worker_deployment_version_info__get_packed_size
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_version_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__deployment__v1__worker_deployment_version_info__pack
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_version_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__deployment__v1__worker_deployment_version_info__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_version_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo *
        temporal__api__deployment__v1__worker_deployment_version_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -376,40 +153,11 @@ Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo *
      protobuf_c_message_unpack (&temporal__api__deployment__v1__worker_deployment_version_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__deployment__v1__worker_deployment_version_info__free_unpacked
-                     (Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__deployment__v1__worker_deployment_version_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__deployment__v1__inherited_auto_upgrade_info__init
                      (Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo         *message)
 {
   static const Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo init_value = TEMPORAL__API__DEPLOYMENT__V1__INHERITED_AUTO_UPGRADE_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__deployment__v1__inherited_auto_upgrade_info__get_packed_size
-                     (const Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__inherited_auto_upgrade_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__deployment__v1__inherited_auto_upgrade_info__pack
-                     (const Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__inherited_auto_upgrade_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__deployment__v1__inherited_auto_upgrade_info__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__deployment__v1__inherited_auto_upgrade_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo *
        temporal__api__deployment__v1__inherited_auto_upgrade_info__unpack
@@ -420,15 +168,6 @@ Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo *
   return (Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo *)
      protobuf_c_message_unpack (&temporal__api__deployment__v1__inherited_auto_upgrade_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__deployment__v1__inherited_auto_upgrade_info__free_unpacked
-                     (Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__deployment__v1__inherited_auto_upgrade_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__deployment__v1__worker_deployment_options__field_descriptors[3] =
 {

@@ -13,26 +13,6 @@ void   temporal__api__workflowservice__v1__create_worker_deployment_request__ini
   static const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__CREATE_WORKER_DEPLOYMENT_REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__create_worker_deployment_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__create_worker_deployment_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__create_worker_deployment_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest *
        temporal__api__workflowservice__v1__create_worker_deployment_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__create_worker_deployment_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__create_worker_deployment_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__create_worker_deployment_response__init
                      (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__CREATE_WORKER_DEPLOYMENT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__create_worker_deployment_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__create_worker_deployment_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__create_worker_deployment_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse *
        temporal__api__workflowservice__v1__create_worker_deployment_response__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__create_worker_deployment_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__create_worker_deployment_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_worker_deployment_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_WORKER_DEPLOYMENT_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest *
        temporal__api__workflowservice__v1__describe_worker_deployment_request__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_worker_deployment_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_worker_deployment_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_worker_deployment_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_WORKER_DEPLOYMENT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse *
        temporal__api__workflowservice__v1__describe_worker_deployment_response__unpack
@@ -178,40 +71,11 @@ Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_worker_deployment_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_worker_deployment_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_worker_deployments_request__init
                      (Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_WORKER_DEPLOYMENTS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_worker_deployments_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_worker_deployments_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_worker_deployments_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_worker_deployments_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_worker_deployments_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_worker_deployments_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest *
        temporal__api__workflowservice__v1__list_worker_deployments_request__unpack
@@ -222,15 +86,6 @@ Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest *
   return (Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_worker_deployments_request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__list_worker_deployments_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_worker_deployments_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__list_worker_deployments_response__worker_deployment_summary__init
                      (Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse__WorkerDeploymentSummary         *message)
@@ -244,26 +99,6 @@ void   temporal__api__workflowservice__v1__list_worker_deployments_response__ini
   static const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_WORKER_DEPLOYMENTS_RESPONSE__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__list_worker_deployments_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_worker_deployments_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_worker_deployments_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_worker_deployments_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_worker_deployments_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_worker_deployments_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse *
        temporal__api__workflowservice__v1__list_worker_deployments_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -274,40 +109,11 @@ Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_worker_deployments_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_worker_deployments_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_worker_deployments_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__delete_worker_deployment_request__init
                      (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_WORKER_DEPLOYMENT_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest *
        temporal__api__workflowservice__v1__delete_worker_deployment_request__unpack
@@ -319,40 +125,11 @@ Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_worker_deployment_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__delete_worker_deployment_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__delete_worker_deployment_response__init
                      (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_WORKER_DEPLOYMENT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse *
        temporal__api__workflowservice__v1__delete_worker_deployment_response__unpack
@@ -364,40 +141,11 @@ Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_worker_deployment_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__delete_worker_deployment_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__init
                      (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SET_WORKER_DEPLOYMENT_CURRENT_VERSION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__pack
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest *
        temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__unpack
@@ -409,40 +157,11 @@ Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__init
                      (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SET_WORKER_DEPLOYMENT_CURRENT_VERSION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__pack
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse *
        temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__unpack
@@ -454,40 +173,11 @@ Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__init
                      (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SET_WORKER_DEPLOYMENT_RAMPING_VERSION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__pack
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest *
        temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__unpack
@@ -499,40 +189,11 @@ Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__init
                      (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SET_WORKER_DEPLOYMENT_RAMPING_VERSION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__pack
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse *
        temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__unpack
@@ -544,40 +205,11 @@ Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__set_worker_deployment_manager_request__init
                      (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SET_WORKER_DEPLOYMENT_MANAGER_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_manager_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_manager_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_manager_request__pack
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_manager_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_manager_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_manager_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest *
        temporal__api__workflowservice__v1__set_worker_deployment_manager_request__unpack
@@ -589,40 +221,11 @@ Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__set_worker_deployment_manager_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__set_worker_deployment_manager_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_manager_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__set_worker_deployment_manager_response__init
                      (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SET_WORKER_DEPLOYMENT_MANAGER_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_manager_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_manager_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_manager_response__pack
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_manager_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__set_worker_deployment_manager_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_manager_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse *
        temporal__api__workflowservice__v1__set_worker_deployment_manager_response__unpack
@@ -634,40 +237,11 @@ Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__set_worker_deployment_manager_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__set_worker_deployment_manager_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__set_worker_deployment_manager_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__create_worker_deployment_version_request__init
                      (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__CREATE_WORKER_DEPLOYMENT_VERSION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__create_worker_deployment_version_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_version_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__create_worker_deployment_version_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_version_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__create_worker_deployment_version_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_version_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest *
        temporal__api__workflowservice__v1__create_worker_deployment_version_request__unpack
@@ -679,40 +253,11 @@ Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__create_worker_deployment_version_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__create_worker_deployment_version_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_version_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__create_worker_deployment_version_response__init
                      (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__CREATE_WORKER_DEPLOYMENT_VERSION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__create_worker_deployment_version_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_version_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__create_worker_deployment_version_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_version_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__create_worker_deployment_version_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_version_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse *
        temporal__api__workflowservice__v1__create_worker_deployment_version_response__unpack
@@ -724,40 +269,11 @@ Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__create_worker_deployment_version_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__create_worker_deployment_version_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_worker_deployment_version_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_worker_deployment_version_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_WORKER_DEPLOYMENT_VERSION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_version_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_version_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_version_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_version_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_version_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_version_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest *
        temporal__api__workflowservice__v1__describe_worker_deployment_version_request__unpack
@@ -768,15 +284,6 @@ Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest *
   return (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_worker_deployment_version_request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__describe_worker_deployment_version_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_version_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__describe_worker_deployment_version_response__version_task_queue__stats_by_priority_key_entry__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse__VersionTaskQueue__StatsByPriorityKeyEntry         *message)
@@ -796,26 +303,6 @@ void   temporal__api__workflowservice__v1__describe_worker_deployment_version_re
   static const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_WORKER_DEPLOYMENT_VERSION_RESPONSE__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_version_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_version_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_version_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_version_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_version_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_version_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse *
        temporal__api__workflowservice__v1__describe_worker_deployment_version_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -826,40 +313,11 @@ Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_worker_deployment_version_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_worker_deployment_version_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_deployment_version_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__delete_worker_deployment_version_request__init
                      (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_WORKER_DEPLOYMENT_VERSION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_version_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_version_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_version_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_version_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_version_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_version_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest *
        temporal__api__workflowservice__v1__delete_worker_deployment_version_request__unpack
@@ -871,40 +329,11 @@ Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_worker_deployment_version_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__delete_worker_deployment_version_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_version_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__delete_worker_deployment_version_response__init
                      (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_WORKER_DEPLOYMENT_VERSION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_version_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_version_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_version_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_version_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_version_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_version_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse *
        temporal__api__workflowservice__v1__delete_worker_deployment_version_response__unpack
@@ -915,15 +344,6 @@ Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse *
   return (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_worker_deployment_version_response__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__delete_worker_deployment_version_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_worker_deployment_version_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__upsert_entries_entry__init
                      (Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest__UpsertEntriesEntry         *message)
@@ -937,26 +357,6 @@ void   temporal__api__workflowservice__v1__update_worker_deployment_version_meta
   static const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_WORKER_DEPLOYMENT_VERSION_METADATA_REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest *
        temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -967,40 +367,11 @@ Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_WORKER_DEPLOYMENT_VERSION_METADATA_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse *
        temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__unpack
@@ -1012,40 +383,11 @@ Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRespons
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_workflow_execution_options_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_WORKFLOW_EXECUTION_OPTIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_workflow_execution_options_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_options_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_workflow_execution_options_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_options_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_workflow_execution_options_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_options_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest *
        temporal__api__workflowservice__v1__update_workflow_execution_options_request__unpack
@@ -1057,40 +399,11 @@ Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_workflow_execution_options_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_workflow_execution_options_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_options_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_workflow_execution_options_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_WORKFLOW_EXECUTION_OPTIONS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_workflow_execution_options_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_options_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_workflow_execution_options_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_options_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_workflow_execution_options_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_options_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse *
        temporal__api__workflowservice__v1__update_workflow_execution_options_response__unpack
@@ -1101,15 +414,6 @@ Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse *
   return (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_workflow_execution_options_response__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__update_workflow_execution_options_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_options_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__create_worker_deployment_request__field_descriptors[4] =
 {

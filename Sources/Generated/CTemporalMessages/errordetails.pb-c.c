@@ -13,26 +13,6 @@ void   temporal__api__errordetails__v1__workflow_execution_already_started_failu
   static const Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure init_value = TEMPORAL__API__ERRORDETAILS__V1__WORKFLOW_EXECUTION_ALREADY_STARTED_FAILURE__INIT;
   *message = init_value;
 }
-size_t temporal__api__errordetails__v1__workflow_execution_already_started_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure *message)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__workflow_execution_already_started_failure__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__errordetails__v1__workflow_execution_already_started_failure__pack
-                     (const Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__workflow_execution_already_started_failure__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__errordetails__v1__workflow_execution_already_started_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__workflow_execution_already_started_failure__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure *
        temporal__api__errordetails__v1__workflow_execution_already_started_failure__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure *
      protobuf_c_message_unpack (&temporal__api__errordetails__v1__workflow_execution_already_started_failure__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__errordetails__v1__workflow_execution_already_started_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__workflow_execution_already_started_failure__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__errordetails__v1__activity_execution_already_started_failure__init
                      (Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure         *message)
 {
   static const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure init_value = TEMPORAL__API__ERRORDETAILS__V1__ACTIVITY_EXECUTION_ALREADY_STARTED_FAILURE__INIT;
   *message = init_value;
-}
-size_t temporal__api__errordetails__v1__activity_execution_already_started_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *message)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__activity_execution_already_started_failure__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__errordetails__v1__activity_execution_already_started_failure__pack
-                     (const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__activity_execution_already_started_failure__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__errordetails__v1__activity_execution_already_started_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__activity_execution_already_started_failure__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *
        temporal__api__errordetails__v1__activity_execution_already_started_failure__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *
      protobuf_c_message_unpack (&temporal__api__errordetails__v1__activity_execution_already_started_failure__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__errordetails__v1__activity_execution_already_started_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__activity_execution_already_started_failure__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__errordetails__v1__query_failed_failure__init
                      (Temporal__Api__Errordetails__V1__QueryFailedFailure         *message)
 {
   static const Temporal__Api__Errordetails__V1__QueryFailedFailure init_value = TEMPORAL__API__ERRORDETAILS__V1__QUERY_FAILED_FAILURE__INIT;
   *message = init_value;
-}
-size_t temporal__api__errordetails__v1__query_failed_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__QueryFailedFailure *message)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__query_failed_failure__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__errordetails__v1__query_failed_failure__pack
-                     (const Temporal__Api__Errordetails__V1__QueryFailedFailure *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__query_failed_failure__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__errordetails__v1__query_failed_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__QueryFailedFailure *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__query_failed_failure__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Errordetails__V1__QueryFailedFailure *
        temporal__api__errordetails__v1__query_failed_failure__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Errordetails__V1__QueryFailedFailure *
      protobuf_c_message_unpack (&temporal__api__errordetails__v1__query_failed_failure__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__errordetails__v1__query_failed_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__QueryFailedFailure *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__query_failed_failure__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__errordetails__v1__namespace_not_found_failure__init
                      (Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure         *message)
 {
   static const Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure init_value = TEMPORAL__API__ERRORDETAILS__V1__NAMESPACE_NOT_FOUND_FAILURE__INIT;
   *message = init_value;
-}
-size_t temporal__api__errordetails__v1__namespace_not_found_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure *message)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__namespace_not_found_failure__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__errordetails__v1__namespace_not_found_failure__pack
-                     (const Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__namespace_not_found_failure__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__errordetails__v1__namespace_not_found_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__namespace_not_found_failure__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure *
        temporal__api__errordetails__v1__namespace_not_found_failure__unpack
@@ -178,40 +71,11 @@ Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure *
      protobuf_c_message_unpack (&temporal__api__errordetails__v1__namespace_not_found_failure__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__errordetails__v1__namespace_not_found_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__namespace_not_found_failure__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__errordetails__v1__namespace_invalid_state_failure__init
                      (Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure         *message)
 {
   static const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure init_value = TEMPORAL__API__ERRORDETAILS__V1__NAMESPACE_INVALID_STATE_FAILURE__INIT;
   *message = init_value;
-}
-size_t temporal__api__errordetails__v1__namespace_invalid_state_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *message)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__errordetails__v1__namespace_invalid_state_failure__pack
-                     (const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__errordetails__v1__namespace_invalid_state_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *
        temporal__api__errordetails__v1__namespace_invalid_state_failure__unpack
@@ -222,15 +86,6 @@ Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *
   return (Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *)
      protobuf_c_message_unpack (&temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__errordetails__v1__namespace_invalid_state_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__errordetails__v1__multi_operation_execution_failure__operation_status__init
                      (Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__OperationStatus         *message)
@@ -244,26 +99,6 @@ void   temporal__api__errordetails__v1__multi_operation_execution_failure__init
   static const Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure init_value = TEMPORAL__API__ERRORDETAILS__V1__MULTI_OPERATION_EXECUTION_FAILURE__INIT;
   *message = init_value;
 }
-size_t temporal__api__errordetails__v1__multi_operation_execution_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure *message)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__multi_operation_execution_failure__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__errordetails__v1__multi_operation_execution_failure__pack
-                     (const Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__multi_operation_execution_failure__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__errordetails__v1__multi_operation_execution_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__multi_operation_execution_failure__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure *
        temporal__api__errordetails__v1__multi_operation_execution_failure__unpack
                      (ProtobufCAllocator  *allocator,
@@ -274,40 +109,11 @@ Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure *
      protobuf_c_message_unpack (&temporal__api__errordetails__v1__multi_operation_execution_failure__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__errordetails__v1__multi_operation_execution_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__multi_operation_execution_failure__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__errordetails__v1__resource_exhausted_failure__init
                      (Temporal__Api__Errordetails__V1__ResourceExhaustedFailure         *message)
 {
   static const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure init_value = TEMPORAL__API__ERRORDETAILS__V1__RESOURCE_EXHAUSTED_FAILURE__INIT;
   *message = init_value;
-}
-size_t temporal__api__errordetails__v1__resource_exhausted_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *message)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__resource_exhausted_failure__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__errordetails__v1__resource_exhausted_failure__pack
-                     (const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__resource_exhausted_failure__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__errordetails__v1__resource_exhausted_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__resource_exhausted_failure__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *
        temporal__api__errordetails__v1__resource_exhausted_failure__unpack
@@ -318,15 +124,6 @@ Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *
   return (Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *)
      protobuf_c_message_unpack (&temporal__api__errordetails__v1__resource_exhausted_failure__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__errordetails__v1__resource_exhausted_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__errordetails__v1__resource_exhausted_failure__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__errordetails__v1__workflow_execution_already_started_failure__field_descriptors[3] =
 {

@@ -13,26 +13,6 @@ void   temporal__api__failure__v1__failure__init
   static const Temporal__Api__Failure__V1__Failure init_value = TEMPORAL__API__FAILURE__V1__FAILURE__INIT;
   *message = init_value;
 }
-size_t temporal__api__failure__v1__failure__get_packed_size
-                     (const Temporal__Api__Failure__V1__Failure *message)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__failure__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__failure__v1__failure__pack
-                     (const Temporal__Api__Failure__V1__Failure *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__failure__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__failure__v1__failure__pack_to_buffer
-                     (const Temporal__Api__Failure__V1__Failure *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__failure__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Failure__V1__Failure *
        temporal__api__failure__v1__failure__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Failure__V1__Failure *
      protobuf_c_message_unpack (&temporal__api__failure__v1__failure__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__failure__v1__failure__free_unpacked
-                     (Temporal__Api__Failure__V1__Failure *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__failure__v1__failure__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__failure__v1__application_failure_info__init
                      (Temporal__Api__Failure__V1__ApplicationFailureInfo         *message)
 {
   static const Temporal__Api__Failure__V1__ApplicationFailureInfo init_value = TEMPORAL__API__FAILURE__V1__APPLICATION_FAILURE_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__failure__v1__application_failure_info__get_packed_size
-                     (const Temporal__Api__Failure__V1__ApplicationFailureInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__application_failure_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__failure__v1__application_failure_info__pack
-                     (const Temporal__Api__Failure__V1__ApplicationFailureInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__application_failure_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__failure__v1__application_failure_info__pack_to_buffer
-                     (const Temporal__Api__Failure__V1__ApplicationFailureInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__application_failure_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Failure__V1__ApplicationFailureInfo *
        temporal__api__failure__v1__application_failure_info__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Failure__V1__ApplicationFailureInfo *
      protobuf_c_message_unpack (&temporal__api__failure__v1__application_failure_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__failure__v1__application_failure_info__free_unpacked
-                     (Temporal__Api__Failure__V1__ApplicationFailureInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__failure__v1__application_failure_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__failure__v1__timeout_failure_info__init
                      (Temporal__Api__Failure__V1__TimeoutFailureInfo         *message)
 {
   static const Temporal__Api__Failure__V1__TimeoutFailureInfo init_value = TEMPORAL__API__FAILURE__V1__TIMEOUT_FAILURE_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__failure__v1__timeout_failure_info__get_packed_size
-                     (const Temporal__Api__Failure__V1__TimeoutFailureInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__timeout_failure_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__failure__v1__timeout_failure_info__pack
-                     (const Temporal__Api__Failure__V1__TimeoutFailureInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__timeout_failure_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__failure__v1__timeout_failure_info__pack_to_buffer
-                     (const Temporal__Api__Failure__V1__TimeoutFailureInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__timeout_failure_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Failure__V1__TimeoutFailureInfo *
        temporal__api__failure__v1__timeout_failure_info__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Failure__V1__TimeoutFailureInfo *
      protobuf_c_message_unpack (&temporal__api__failure__v1__timeout_failure_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__failure__v1__timeout_failure_info__free_unpacked
-                     (Temporal__Api__Failure__V1__TimeoutFailureInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__failure__v1__timeout_failure_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__failure__v1__server_failure_info__init
                      (Temporal__Api__Failure__V1__ServerFailureInfo         *message)
 {
   static const Temporal__Api__Failure__V1__ServerFailureInfo init_value = TEMPORAL__API__FAILURE__V1__SERVER_FAILURE_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__failure__v1__server_failure_info__get_packed_size
-                     (const Temporal__Api__Failure__V1__ServerFailureInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__server_failure_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__failure__v1__server_failure_info__pack
-                     (const Temporal__Api__Failure__V1__ServerFailureInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__server_failure_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__failure__v1__server_failure_info__pack_to_buffer
-                     (const Temporal__Api__Failure__V1__ServerFailureInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__server_failure_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Failure__V1__ServerFailureInfo *
        temporal__api__failure__v1__server_failure_info__unpack
@@ -178,40 +71,11 @@ Temporal__Api__Failure__V1__ServerFailureInfo *
      protobuf_c_message_unpack (&temporal__api__failure__v1__server_failure_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__failure__v1__server_failure_info__free_unpacked
-                     (Temporal__Api__Failure__V1__ServerFailureInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__failure__v1__server_failure_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__failure__v1__nexus_operation_failure_info__init
                      (Temporal__Api__Failure__V1__NexusOperationFailureInfo         *message)
 {
   static const Temporal__Api__Failure__V1__NexusOperationFailureInfo init_value = TEMPORAL__API__FAILURE__V1__NEXUS_OPERATION_FAILURE_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__failure__v1__nexus_operation_failure_info__get_packed_size
-                     (const Temporal__Api__Failure__V1__NexusOperationFailureInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_operation_failure_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__failure__v1__nexus_operation_failure_info__pack
-                     (const Temporal__Api__Failure__V1__NexusOperationFailureInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_operation_failure_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__failure__v1__nexus_operation_failure_info__pack_to_buffer
-                     (const Temporal__Api__Failure__V1__NexusOperationFailureInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_operation_failure_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Failure__V1__NexusOperationFailureInfo *
        temporal__api__failure__v1__nexus_operation_failure_info__unpack
@@ -223,40 +87,11 @@ Temporal__Api__Failure__V1__NexusOperationFailureInfo *
      protobuf_c_message_unpack (&temporal__api__failure__v1__nexus_operation_failure_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__failure__v1__nexus_operation_failure_info__free_unpacked
-                     (Temporal__Api__Failure__V1__NexusOperationFailureInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_operation_failure_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__failure__v1__nexus_handler_failure_info__init
                      (Temporal__Api__Failure__V1__NexusHandlerFailureInfo         *message)
 {
   static const Temporal__Api__Failure__V1__NexusHandlerFailureInfo init_value = TEMPORAL__API__FAILURE__V1__NEXUS_HANDLER_FAILURE_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__failure__v1__nexus_handler_failure_info__get_packed_size
-                     (const Temporal__Api__Failure__V1__NexusHandlerFailureInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_handler_failure_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__failure__v1__nexus_handler_failure_info__pack
-                     (const Temporal__Api__Failure__V1__NexusHandlerFailureInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_handler_failure_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__failure__v1__nexus_handler_failure_info__pack_to_buffer
-                     (const Temporal__Api__Failure__V1__NexusHandlerFailureInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_handler_failure_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Failure__V1__NexusHandlerFailureInfo *
        temporal__api__failure__v1__nexus_handler_failure_info__unpack
@@ -267,15 +102,6 @@ Temporal__Api__Failure__V1__NexusHandlerFailureInfo *
   return (Temporal__Api__Failure__V1__NexusHandlerFailureInfo *)
      protobuf_c_message_unpack (&temporal__api__failure__v1__nexus_handler_failure_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__failure__v1__nexus_handler_failure_info__free_unpacked
-                     (Temporal__Api__Failure__V1__NexusHandlerFailureInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_handler_failure_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__failure__v1__failure__field_descriptors[13] =
 {

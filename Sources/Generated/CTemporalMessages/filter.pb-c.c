@@ -13,26 +13,6 @@ void   temporal__api__filter__v1__workflow_execution_filter__init
   static const Temporal__Api__Filter__V1__WorkflowExecutionFilter init_value = TEMPORAL__API__FILTER__V1__WORKFLOW_EXECUTION_FILTER__INIT;
   *message = init_value;
 }
-size_t temporal__api__filter__v1__workflow_execution_filter__get_packed_size
-                     (const Temporal__Api__Filter__V1__WorkflowExecutionFilter *message)
-{
-  assert(message->base.descriptor == &temporal__api__filter__v1__workflow_execution_filter__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__filter__v1__workflow_execution_filter__pack
-                     (const Temporal__Api__Filter__V1__WorkflowExecutionFilter *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__filter__v1__workflow_execution_filter__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__filter__v1__workflow_execution_filter__pack_to_buffer
-                     (const Temporal__Api__Filter__V1__WorkflowExecutionFilter *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__filter__v1__workflow_execution_filter__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Filter__V1__WorkflowExecutionFilter *
        temporal__api__filter__v1__workflow_execution_filter__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Filter__V1__WorkflowExecutionFilter *
      protobuf_c_message_unpack (&temporal__api__filter__v1__workflow_execution_filter__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__filter__v1__workflow_execution_filter__free_unpacked
-                     (Temporal__Api__Filter__V1__WorkflowExecutionFilter *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__filter__v1__workflow_execution_filter__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__filter__v1__workflow_type_filter__init
                      (Temporal__Api__Filter__V1__WorkflowTypeFilter         *message)
 {
   static const Temporal__Api__Filter__V1__WorkflowTypeFilter init_value = TEMPORAL__API__FILTER__V1__WORKFLOW_TYPE_FILTER__INIT;
   *message = init_value;
-}
-size_t temporal__api__filter__v1__workflow_type_filter__get_packed_size
-                     (const Temporal__Api__Filter__V1__WorkflowTypeFilter *message)
-{
-  assert(message->base.descriptor == &temporal__api__filter__v1__workflow_type_filter__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__filter__v1__workflow_type_filter__pack
-                     (const Temporal__Api__Filter__V1__WorkflowTypeFilter *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__filter__v1__workflow_type_filter__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__filter__v1__workflow_type_filter__pack_to_buffer
-                     (const Temporal__Api__Filter__V1__WorkflowTypeFilter *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__filter__v1__workflow_type_filter__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Filter__V1__WorkflowTypeFilter *
        temporal__api__filter__v1__workflow_type_filter__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Filter__V1__WorkflowTypeFilter *
      protobuf_c_message_unpack (&temporal__api__filter__v1__workflow_type_filter__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__filter__v1__workflow_type_filter__free_unpacked
-                     (Temporal__Api__Filter__V1__WorkflowTypeFilter *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__filter__v1__workflow_type_filter__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__filter__v1__start_time_filter__init
                      (Temporal__Api__Filter__V1__StartTimeFilter         *message)
 {
   static const Temporal__Api__Filter__V1__StartTimeFilter init_value = TEMPORAL__API__FILTER__V1__START_TIME_FILTER__INIT;
   *message = init_value;
-}
-size_t temporal__api__filter__v1__start_time_filter__get_packed_size
-                     (const Temporal__Api__Filter__V1__StartTimeFilter *message)
-{
-  assert(message->base.descriptor == &temporal__api__filter__v1__start_time_filter__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__filter__v1__start_time_filter__pack
-                     (const Temporal__Api__Filter__V1__StartTimeFilter *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__filter__v1__start_time_filter__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__filter__v1__start_time_filter__pack_to_buffer
-                     (const Temporal__Api__Filter__V1__StartTimeFilter *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__filter__v1__start_time_filter__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Filter__V1__StartTimeFilter *
        temporal__api__filter__v1__start_time_filter__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Filter__V1__StartTimeFilter *
      protobuf_c_message_unpack (&temporal__api__filter__v1__start_time_filter__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__filter__v1__start_time_filter__free_unpacked
-                     (Temporal__Api__Filter__V1__StartTimeFilter *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__filter__v1__start_time_filter__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__filter__v1__status_filter__init
                      (Temporal__Api__Filter__V1__StatusFilter         *message)
 {
   static const Temporal__Api__Filter__V1__StatusFilter init_value = TEMPORAL__API__FILTER__V1__STATUS_FILTER__INIT;
   *message = init_value;
-}
-size_t temporal__api__filter__v1__status_filter__get_packed_size
-                     (const Temporal__Api__Filter__V1__StatusFilter *message)
-{
-  assert(message->base.descriptor == &temporal__api__filter__v1__status_filter__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__filter__v1__status_filter__pack
-                     (const Temporal__Api__Filter__V1__StatusFilter *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__filter__v1__status_filter__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__filter__v1__status_filter__pack_to_buffer
-                     (const Temporal__Api__Filter__V1__StatusFilter *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__filter__v1__status_filter__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Filter__V1__StatusFilter *
        temporal__api__filter__v1__status_filter__unpack
@@ -177,15 +70,6 @@ Temporal__Api__Filter__V1__StatusFilter *
   return (Temporal__Api__Filter__V1__StatusFilter *)
      protobuf_c_message_unpack (&temporal__api__filter__v1__status_filter__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__filter__v1__status_filter__free_unpacked
-                     (Temporal__Api__Filter__V1__StatusFilter *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__filter__v1__status_filter__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__filter__v1__workflow_execution_filter__field_descriptors[2] =
 {

@@ -13,26 +13,6 @@ void   temporal__api__history__v1__history_event__init
   static const Temporal__Api__History__V1__HistoryEvent init_value = TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__INIT;
   *message = init_value;
 }
-size_t temporal__api__history__v1__history_event__get_packed_size
-                     (const Temporal__Api__History__V1__HistoryEvent *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__history_event__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__history_event__pack
-                     (const Temporal__Api__History__V1__HistoryEvent *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__history_event__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__history_event__pack_to_buffer
-                     (const Temporal__Api__History__V1__HistoryEvent *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__history_event__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__History__V1__HistoryEvent *
        temporal__api__history__v1__history_event__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__History__V1__HistoryEvent *
      protobuf_c_message_unpack (&temporal__api__history__v1__history_event__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__history_event__free_unpacked
-                     (Temporal__Api__History__V1__HistoryEvent *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__history_event__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_started_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_STARTED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_started_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_started_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_started_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_started_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_started_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_started_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes *
        temporal__api__history__v1__workflow_execution_started_event_attributes__unpack
@@ -88,40 +39,11 @@ Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_started_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_execution_started_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_started_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_completed_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_COMPLETED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_completed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes *
        temporal__api__history__v1__workflow_execution_completed_event_attributes__unpack
@@ -133,40 +55,11 @@ Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_completed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_execution_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_completed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_failed_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_FAILED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes *
        temporal__api__history__v1__workflow_execution_failed_event_attributes__unpack
@@ -178,40 +71,11 @@ Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_failed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_execution_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_failed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_timed_out_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_TIMED_OUT_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_timed_out_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_timed_out_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_timed_out_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes *
        temporal__api__history__v1__workflow_execution_timed_out_event_attributes__unpack
@@ -223,40 +87,11 @@ Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_timed_out_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_execution_timed_out_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_timed_out_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_CONTINUED_AS_NEW_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes *
        temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__unpack
@@ -268,40 +103,11 @@ Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_task_scheduled_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_TASK_SCHEDULED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_task_scheduled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_scheduled_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_task_scheduled_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_scheduled_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_task_scheduled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_scheduled_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes *
        temporal__api__history__v1__workflow_task_scheduled_event_attributes__unpack
@@ -313,40 +119,11 @@ Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_task_scheduled_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_task_scheduled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_scheduled_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_task_started_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_TASK_STARTED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_task_started_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_started_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_task_started_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_started_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_task_started_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_started_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes *
        temporal__api__history__v1__workflow_task_started_event_attributes__unpack
@@ -358,40 +135,11 @@ Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_task_started_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_task_started_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_started_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_task_completed_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_TASK_COMPLETED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_task_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_completed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_task_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_task_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes *
        temporal__api__history__v1__workflow_task_completed_event_attributes__unpack
@@ -403,40 +151,11 @@ Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_task_completed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_task_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_completed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_task_timed_out_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_TASK_TIMED_OUT_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_task_timed_out_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_task_timed_out_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_task_timed_out_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes *
        temporal__api__history__v1__workflow_task_timed_out_event_attributes__unpack
@@ -448,40 +167,11 @@ Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_task_timed_out_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_task_timed_out_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_timed_out_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_task_failed_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_TASK_FAILED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_task_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_failed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_task_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_task_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes *
        temporal__api__history__v1__workflow_task_failed_event_attributes__unpack
@@ -493,40 +183,11 @@ Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_task_failed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_task_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_task_failed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__activity_task_scheduled_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes init_value = TEMPORAL__API__HISTORY__V1__ACTIVITY_TASK_SCHEDULED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__activity_task_scheduled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_scheduled_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__activity_task_scheduled_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_scheduled_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__activity_task_scheduled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_scheduled_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes *
        temporal__api__history__v1__activity_task_scheduled_event_attributes__unpack
@@ -538,40 +199,11 @@ Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__activity_task_scheduled_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__activity_task_scheduled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_scheduled_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__activity_task_started_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskStartedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ActivityTaskStartedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__ACTIVITY_TASK_STARTED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__activity_task_started_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskStartedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_started_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__activity_task_started_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskStartedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_started_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__activity_task_started_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskStartedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_started_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ActivityTaskStartedEventAttributes *
        temporal__api__history__v1__activity_task_started_event_attributes__unpack
@@ -583,40 +215,11 @@ Temporal__Api__History__V1__ActivityTaskStartedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__activity_task_started_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__activity_task_started_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskStartedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_started_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__activity_task_completed_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__ACTIVITY_TASK_COMPLETED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__activity_task_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_completed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__activity_task_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__activity_task_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes *
        temporal__api__history__v1__activity_task_completed_event_attributes__unpack
@@ -628,40 +231,11 @@ Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__activity_task_completed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__activity_task_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_completed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__activity_task_failed_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskFailedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ActivityTaskFailedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__ACTIVITY_TASK_FAILED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__activity_task_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskFailedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_failed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__activity_task_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskFailedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__activity_task_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskFailedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ActivityTaskFailedEventAttributes *
        temporal__api__history__v1__activity_task_failed_event_attributes__unpack
@@ -673,40 +247,11 @@ Temporal__Api__History__V1__ActivityTaskFailedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__activity_task_failed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__activity_task_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_failed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__activity_task_timed_out_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes init_value = TEMPORAL__API__HISTORY__V1__ACTIVITY_TASK_TIMED_OUT_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__activity_task_timed_out_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__activity_task_timed_out_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__activity_task_timed_out_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes *
        temporal__api__history__v1__activity_task_timed_out_event_attributes__unpack
@@ -718,40 +263,11 @@ Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__activity_task_timed_out_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__activity_task_timed_out_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_timed_out_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__activity_task_cancel_requested_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__ACTIVITY_TASK_CANCEL_REQUESTED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__activity_task_cancel_requested_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_cancel_requested_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__activity_task_cancel_requested_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_cancel_requested_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__activity_task_cancel_requested_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_cancel_requested_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes *
        temporal__api__history__v1__activity_task_cancel_requested_event_attributes__unpack
@@ -763,40 +279,11 @@ Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__activity_task_cancel_requested_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__activity_task_cancel_requested_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_cancel_requested_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__activity_task_canceled_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes init_value = TEMPORAL__API__HISTORY__V1__ACTIVITY_TASK_CANCELED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__activity_task_canceled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_canceled_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__activity_task_canceled_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_canceled_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__activity_task_canceled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_canceled_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes *
        temporal__api__history__v1__activity_task_canceled_event_attributes__unpack
@@ -808,40 +295,11 @@ Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__activity_task_canceled_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__activity_task_canceled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__activity_task_canceled_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__timer_started_event_attributes__init
                      (Temporal__Api__History__V1__TimerStartedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__TimerStartedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__TIMER_STARTED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__timer_started_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__TimerStartedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__timer_started_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__timer_started_event_attributes__pack
-                     (const Temporal__Api__History__V1__TimerStartedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__timer_started_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__timer_started_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__TimerStartedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__timer_started_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__TimerStartedEventAttributes *
        temporal__api__history__v1__timer_started_event_attributes__unpack
@@ -853,40 +311,11 @@ Temporal__Api__History__V1__TimerStartedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__timer_started_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__timer_started_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__TimerStartedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__timer_started_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__timer_fired_event_attributes__init
                      (Temporal__Api__History__V1__TimerFiredEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__TimerFiredEventAttributes init_value = TEMPORAL__API__HISTORY__V1__TIMER_FIRED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__timer_fired_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__TimerFiredEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__timer_fired_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__timer_fired_event_attributes__pack
-                     (const Temporal__Api__History__V1__TimerFiredEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__timer_fired_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__timer_fired_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__TimerFiredEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__timer_fired_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__TimerFiredEventAttributes *
        temporal__api__history__v1__timer_fired_event_attributes__unpack
@@ -898,40 +327,11 @@ Temporal__Api__History__V1__TimerFiredEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__timer_fired_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__timer_fired_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__TimerFiredEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__timer_fired_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__timer_canceled_event_attributes__init
                      (Temporal__Api__History__V1__TimerCanceledEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__TimerCanceledEventAttributes init_value = TEMPORAL__API__HISTORY__V1__TIMER_CANCELED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__timer_canceled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__TimerCanceledEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__timer_canceled_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__timer_canceled_event_attributes__pack
-                     (const Temporal__Api__History__V1__TimerCanceledEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__timer_canceled_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__timer_canceled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__TimerCanceledEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__timer_canceled_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__TimerCanceledEventAttributes *
        temporal__api__history__v1__timer_canceled_event_attributes__unpack
@@ -942,15 +342,6 @@ Temporal__Api__History__V1__TimerCanceledEventAttributes *
   return (Temporal__Api__History__V1__TimerCanceledEventAttributes *)
      protobuf_c_message_unpack (&temporal__api__history__v1__timer_canceled_event_attributes__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__history__v1__timer_canceled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__TimerCanceledEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__timer_canceled_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__history__v1__marker_recorded_event_attributes__details_entry__init
                      (Temporal__Api__History__V1__MarkerRecordedEventAttributes__DetailsEntry         *message)
@@ -964,26 +355,6 @@ void   temporal__api__history__v1__marker_recorded_event_attributes__init
   static const Temporal__Api__History__V1__MarkerRecordedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__MARKER_RECORDED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
 }
-size_t temporal__api__history__v1__marker_recorded_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__MarkerRecordedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__marker_recorded_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__marker_recorded_event_attributes__pack
-                     (const Temporal__Api__History__V1__MarkerRecordedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__marker_recorded_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__marker_recorded_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__MarkerRecordedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__marker_recorded_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__History__V1__MarkerRecordedEventAttributes *
        temporal__api__history__v1__marker_recorded_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
@@ -994,40 +365,11 @@ Temporal__Api__History__V1__MarkerRecordedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__marker_recorded_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__marker_recorded_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__MarkerRecordedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__marker_recorded_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_signaled_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_SIGNALED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_signaled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_signaled_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_signaled_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_signaled_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_signaled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_signaled_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes *
        temporal__api__history__v1__workflow_execution_signaled_event_attributes__unpack
@@ -1039,40 +381,11 @@ Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_signaled_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_execution_signaled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_signaled_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_paused_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_PAUSED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_paused_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_paused_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_paused_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *
        temporal__api__history__v1__workflow_execution_paused_event_attributes__unpack
@@ -1084,40 +397,11 @@ Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_execution_paused_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_unpaused_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_UNPAUSED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_unpaused_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_unpaused_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_unpaused_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *
        temporal__api__history__v1__workflow_execution_unpaused_event_attributes__unpack
@@ -1129,40 +413,11 @@ Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_execution_unpaused_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_terminated_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_TERMINATED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_terminated_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_terminated_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_terminated_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_terminated_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_terminated_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_terminated_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes *
        temporal__api__history__v1__workflow_execution_terminated_event_attributes__unpack
@@ -1174,40 +429,11 @@ Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_terminated_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_execution_terminated_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_terminated_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_CANCEL_REQUESTED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes *
        temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__unpack
@@ -1219,40 +445,11 @@ Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_canceled_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_CANCELED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_canceled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_canceled_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_canceled_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_canceled_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_canceled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_canceled_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes *
        temporal__api__history__v1__workflow_execution_canceled_event_attributes__unpack
@@ -1264,40 +461,11 @@ Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_canceled_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_execution_canceled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_canceled_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__init
                      (Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes init_value = TEMPORAL__API__HISTORY__V1__UPSERT_WORKFLOW_SEARCH_ATTRIBUTES_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__pack
-                     (const Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes *
        temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__unpack
@@ -1309,40 +477,11 @@ Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_properties_modified_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_PROPERTIES_MODIFIED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_properties_modified_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_properties_modified_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_properties_modified_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_properties_modified_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_properties_modified_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_properties_modified_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes *
        temporal__api__history__v1__workflow_properties_modified_event_attributes__unpack
@@ -1354,40 +493,11 @@ Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_properties_modified_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_properties_modified_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_properties_modified_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__init
                      (Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__START_CHILD_WORKFLOW_EXECUTION_INITIATED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__pack
-                     (const Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes *
        temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__unpack
@@ -1399,40 +509,11 @@ Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes 
      protobuf_c_message_unpack (&temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__init
                      (Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__START_CHILD_WORKFLOW_EXECUTION_FAILED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes *
        temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__unpack
@@ -1444,40 +525,11 @@ Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__child_workflow_execution_started_event_attributes__init
                      (Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__CHILD_WORKFLOW_EXECUTION_STARTED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__child_workflow_execution_started_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_started_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__child_workflow_execution_started_event_attributes__pack
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_started_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__child_workflow_execution_started_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_started_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes *
        temporal__api__history__v1__child_workflow_execution_started_event_attributes__unpack
@@ -1489,40 +541,11 @@ Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__child_workflow_execution_started_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__child_workflow_execution_started_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_started_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__child_workflow_execution_completed_event_attributes__init
                      (Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__CHILD_WORKFLOW_EXECUTION_COMPLETED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__child_workflow_execution_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_completed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__child_workflow_execution_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__child_workflow_execution_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes *
        temporal__api__history__v1__child_workflow_execution_completed_event_attributes__unpack
@@ -1534,40 +557,11 @@ Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__child_workflow_execution_completed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__child_workflow_execution_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_completed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__child_workflow_execution_failed_event_attributes__init
                      (Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__CHILD_WORKFLOW_EXECUTION_FAILED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__child_workflow_execution_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__child_workflow_execution_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__child_workflow_execution_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes *
        temporal__api__history__v1__child_workflow_execution_failed_event_attributes__unpack
@@ -1579,40 +573,11 @@ Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__child_workflow_execution_failed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__child_workflow_execution_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_failed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__init
                      (Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes init_value = TEMPORAL__API__HISTORY__V1__CHILD_WORKFLOW_EXECUTION_CANCELED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__pack
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes *
        temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__unpack
@@ -1624,40 +589,11 @@ Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__init
                      (Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes init_value = TEMPORAL__API__HISTORY__V1__CHILD_WORKFLOW_EXECUTION_TIMED_OUT_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__pack
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes *
        temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__unpack
@@ -1669,40 +605,11 @@ Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__init
                      (Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__CHILD_WORKFLOW_EXECUTION_TERMINATED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__pack
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes *
        temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__unpack
@@ -1714,40 +621,11 @@ Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__init
                      (Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__SIGNAL_EXTERNAL_WORKFLOW_EXECUTION_INITIATED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__pack
-                     (const Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes *
        temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__unpack
@@ -1759,40 +637,11 @@ Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttribu
      protobuf_c_message_unpack (&temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__init
                      (Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__SIGNAL_EXTERNAL_WORKFLOW_EXECUTION_FAILED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes *
        temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__unpack
@@ -1804,40 +653,11 @@ Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes
      protobuf_c_message_unpack (&temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__init
                      (Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes init_value = TEMPORAL__API__HISTORY__V1__EXTERNAL_WORKFLOW_EXECUTION_SIGNALED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__pack
-                     (const Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes *
        temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__unpack
@@ -1849,40 +669,11 @@ Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__init
                      (Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION_INITIATED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__pack
-                     (const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes *
        temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__unpack
@@ -1894,40 +685,11 @@ Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEvent
      protobuf_c_message_unpack (&temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__init
                      (Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION_FAILED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes *
        temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__unpack
@@ -1939,40 +701,11 @@ Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAtt
      protobuf_c_message_unpack (&temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__init
                      (Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__EXTERNAL_WORKFLOW_EXECUTION_CANCEL_REQUESTED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__pack
-                     (const Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes *
        temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__unpack
@@ -1984,40 +717,11 @@ Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttribu
      protobuf_c_message_unpack (&temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_options_updated_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_OPTIONS_UPDATED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_options_updated_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_options_updated_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_options_updated_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *
        temporal__api__history__v1__workflow_execution_options_updated_event_attributes__unpack
@@ -2028,15 +732,6 @@ Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *
   return (Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *)
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__history__v1__workflow_execution_options_updated_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__init
                      (Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry         *message)
@@ -2050,26 +745,6 @@ void   temporal__api__history__v1__nexus_operation_scheduled_event_attributes__i
   static const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_SCHEDULED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
 }
-size_t temporal__api__history__v1__nexus_operation_scheduled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__nexus_operation_scheduled_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__nexus_operation_scheduled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *
        temporal__api__history__v1__nexus_operation_scheduled_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
@@ -2080,40 +755,11 @@ Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__nexus_operation_scheduled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__nexus_operation_started_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationStartedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__NexusOperationStartedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_STARTED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__nexus_operation_started_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationStartedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__nexus_operation_started_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationStartedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__nexus_operation_started_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationStartedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__NexusOperationStartedEventAttributes *
        temporal__api__history__v1__nexus_operation_started_event_attributes__unpack
@@ -2125,40 +771,11 @@ Temporal__Api__History__V1__NexusOperationStartedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__nexus_operation_started_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationStartedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__nexus_operation_completed_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationCompletedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_COMPLETED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__nexus_operation_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__nexus_operation_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__nexus_operation_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *
        temporal__api__history__v1__nexus_operation_completed_event_attributes__unpack
@@ -2170,40 +787,11 @@ Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__nexus_operation_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__nexus_operation_failed_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationFailedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__NexusOperationFailedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_FAILED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__nexus_operation_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationFailedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__nexus_operation_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationFailedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__nexus_operation_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationFailedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__NexusOperationFailedEventAttributes *
        temporal__api__history__v1__nexus_operation_failed_event_attributes__unpack
@@ -2215,40 +803,11 @@ Temporal__Api__History__V1__NexusOperationFailedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__nexus_operation_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__nexus_operation_canceled_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationCanceledEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_CANCELED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__nexus_operation_canceled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__nexus_operation_canceled_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__nexus_operation_canceled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *
        temporal__api__history__v1__nexus_operation_canceled_event_attributes__unpack
@@ -2260,40 +819,11 @@ Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__nexus_operation_canceled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__nexus_operation_timed_out_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_TIMED_OUT_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__nexus_operation_timed_out_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__nexus_operation_timed_out_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__nexus_operation_timed_out_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *
        temporal__api__history__v1__nexus_operation_timed_out_event_attributes__unpack
@@ -2305,40 +835,11 @@ Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__nexus_operation_timed_out_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_CANCEL_REQUESTED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *
        temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__unpack
@@ -2350,40 +851,11 @@ Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_CANCEL_REQUEST_COMPLETED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *
        temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__unpack
@@ -2395,40 +867,11 @@ Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes 
      protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_CANCEL_REQUEST_FAILED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *
        temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__unpack
@@ -2440,40 +883,11 @@ Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_UPDATE_ADMITTED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes *
        temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__unpack
@@ -2485,40 +899,11 @@ Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_UPDATE_ACCEPTED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes *
        temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__unpack
@@ -2530,40 +915,11 @@ Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes *
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__history__v1__workflow_execution_update_completed_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes         *message)
 {
   static const Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_UPDATE_COMPLETED_EVENT_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__history__v1__workflow_execution_update_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_completed_event_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__history__v1__workflow_execution_update_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__history__v1__workflow_execution_update_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_completed_event_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes *
        temporal__api__history__v1__workflow_execution_update_completed_event_attributes__unpack
@@ -2574,15 +930,6 @@ Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes *
   return (Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes *)
      protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_update_completed_event_attributes__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__history__v1__workflow_execution_update_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_completed_event_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event__field_descriptors[64] =
 {

@@ -31,26 +31,6 @@ void   temporal__api__namespace__v1__namespace_info__init
   static const Temporal__Api__Namespace__V1__NamespaceInfo init_value = TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__namespace__v1__namespace_info__get_packed_size
-                     (const Temporal__Api__Namespace__V1__NamespaceInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__namespace__v1__namespace_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__namespace__v1__namespace_info__pack
-                     (const Temporal__Api__Namespace__V1__NamespaceInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__namespace__v1__namespace_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__namespace__v1__namespace_info__pack_to_buffer
-                     (const Temporal__Api__Namespace__V1__NamespaceInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__namespace__v1__namespace_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Namespace__V1__NamespaceInfo *
        temporal__api__namespace__v1__namespace_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -61,40 +41,11 @@ Temporal__Api__Namespace__V1__NamespaceInfo *
      protobuf_c_message_unpack (&temporal__api__namespace__v1__namespace_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__namespace__v1__namespace_info__free_unpacked
-                     (Temporal__Api__Namespace__V1__NamespaceInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__namespace__v1__namespace_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__namespace__v1__namespace_config__init
                      (Temporal__Api__Namespace__V1__NamespaceConfig         *message)
 {
   static const Temporal__Api__Namespace__V1__NamespaceConfig init_value = TEMPORAL__API__NAMESPACE__V1__NAMESPACE_CONFIG__INIT;
   *message = init_value;
-}
-size_t temporal__api__namespace__v1__namespace_config__get_packed_size
-                     (const Temporal__Api__Namespace__V1__NamespaceConfig *message)
-{
-  assert(message->base.descriptor == &temporal__api__namespace__v1__namespace_config__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__namespace__v1__namespace_config__pack
-                     (const Temporal__Api__Namespace__V1__NamespaceConfig *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__namespace__v1__namespace_config__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__namespace__v1__namespace_config__pack_to_buffer
-                     (const Temporal__Api__Namespace__V1__NamespaceConfig *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__namespace__v1__namespace_config__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Namespace__V1__NamespaceConfig *
        temporal__api__namespace__v1__namespace_config__unpack
@@ -105,15 +56,6 @@ Temporal__Api__Namespace__V1__NamespaceConfig *
   return (Temporal__Api__Namespace__V1__NamespaceConfig *)
      protobuf_c_message_unpack (&temporal__api__namespace__v1__namespace_config__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__namespace__v1__namespace_config__free_unpacked
-                     (Temporal__Api__Namespace__V1__NamespaceConfig *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__namespace__v1__namespace_config__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__namespace__v1__update_namespace_info__data_entry__init
                      (Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry         *message)
@@ -127,26 +69,6 @@ void   temporal__api__namespace__v1__update_namespace_info__init
   static const Temporal__Api__Namespace__V1__UpdateNamespaceInfo init_value = TEMPORAL__API__NAMESPACE__V1__UPDATE_NAMESPACE_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__namespace__v1__update_namespace_info__get_packed_size
-                     (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__namespace__v1__update_namespace_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__namespace__v1__update_namespace_info__pack
-                     (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__namespace__v1__update_namespace_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__namespace__v1__update_namespace_info__pack_to_buffer
-                     (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__namespace__v1__update_namespace_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Namespace__V1__UpdateNamespaceInfo *
        temporal__api__namespace__v1__update_namespace_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -156,15 +78,6 @@ Temporal__Api__Namespace__V1__UpdateNamespaceInfo *
   return (Temporal__Api__Namespace__V1__UpdateNamespaceInfo *)
      protobuf_c_message_unpack (&temporal__api__namespace__v1__update_namespace_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__namespace__v1__update_namespace_info__free_unpacked
-                     (Temporal__Api__Namespace__V1__UpdateNamespaceInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__namespace__v1__update_namespace_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[15] =
 {

@@ -19,26 +19,6 @@ void   temporal__api__nexus__v1__failure__init
   static const Temporal__Api__Nexus__V1__Failure init_value = TEMPORAL__API__NEXUS__V1__FAILURE__INIT;
   *message = init_value;
 }
-size_t temporal__api__nexus__v1__failure__get_packed_size
-                     (const Temporal__Api__Nexus__V1__Failure *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__failure__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__failure__pack
-                     (const Temporal__Api__Nexus__V1__Failure *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__failure__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__failure__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__Failure *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__failure__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Nexus__V1__Failure *
        temporal__api__nexus__v1__failure__unpack
                      (ProtobufCAllocator  *allocator,
@@ -49,40 +29,11 @@ Temporal__Api__Nexus__V1__Failure *
      protobuf_c_message_unpack (&temporal__api__nexus__v1__failure__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__nexus__v1__failure__free_unpacked
-                     (Temporal__Api__Nexus__V1__Failure *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__failure__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__nexus__v1__handler_error__init
                      (Temporal__Api__Nexus__V1__HandlerError         *message)
 {
   static const Temporal__Api__Nexus__V1__HandlerError init_value = TEMPORAL__API__NEXUS__V1__HANDLER_ERROR__INIT;
   *message = init_value;
-}
-size_t temporal__api__nexus__v1__handler_error__get_packed_size
-                     (const Temporal__Api__Nexus__V1__HandlerError *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__handler_error__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__handler_error__pack
-                     (const Temporal__Api__Nexus__V1__HandlerError *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__handler_error__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__handler_error__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__HandlerError *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__handler_error__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Nexus__V1__HandlerError *
        temporal__api__nexus__v1__handler_error__unpack
@@ -94,40 +45,11 @@ Temporal__Api__Nexus__V1__HandlerError *
      protobuf_c_message_unpack (&temporal__api__nexus__v1__handler_error__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__nexus__v1__handler_error__free_unpacked
-                     (Temporal__Api__Nexus__V1__HandlerError *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__handler_error__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__nexus__v1__unsuccessful_operation_error__init
                      (Temporal__Api__Nexus__V1__UnsuccessfulOperationError         *message)
 {
   static const Temporal__Api__Nexus__V1__UnsuccessfulOperationError init_value = TEMPORAL__API__NEXUS__V1__UNSUCCESSFUL_OPERATION_ERROR__INIT;
   *message = init_value;
-}
-size_t temporal__api__nexus__v1__unsuccessful_operation_error__get_packed_size
-                     (const Temporal__Api__Nexus__V1__UnsuccessfulOperationError *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__unsuccessful_operation_error__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__unsuccessful_operation_error__pack
-                     (const Temporal__Api__Nexus__V1__UnsuccessfulOperationError *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__unsuccessful_operation_error__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__unsuccessful_operation_error__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__UnsuccessfulOperationError *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__unsuccessful_operation_error__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Nexus__V1__UnsuccessfulOperationError *
        temporal__api__nexus__v1__unsuccessful_operation_error__unpack
@@ -139,40 +61,11 @@ Temporal__Api__Nexus__V1__UnsuccessfulOperationError *
      protobuf_c_message_unpack (&temporal__api__nexus__v1__unsuccessful_operation_error__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__nexus__v1__unsuccessful_operation_error__free_unpacked
-                     (Temporal__Api__Nexus__V1__UnsuccessfulOperationError *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__unsuccessful_operation_error__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__nexus__v1__link__init
                      (Temporal__Api__Nexus__V1__Link         *message)
 {
   static const Temporal__Api__Nexus__V1__Link init_value = TEMPORAL__API__NEXUS__V1__LINK__INIT;
   *message = init_value;
-}
-size_t temporal__api__nexus__v1__link__get_packed_size
-                     (const Temporal__Api__Nexus__V1__Link *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__link__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__link__pack
-                     (const Temporal__Api__Nexus__V1__Link *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__link__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__link__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__Link *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__link__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Nexus__V1__Link *
        temporal__api__nexus__v1__link__unpack
@@ -183,15 +76,6 @@ Temporal__Api__Nexus__V1__Link *
   return (Temporal__Api__Nexus__V1__Link *)
      protobuf_c_message_unpack (&temporal__api__nexus__v1__link__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__nexus__v1__link__free_unpacked
-                     (Temporal__Api__Nexus__V1__Link *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__link__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__nexus__v1__start_operation_request__callback_header_entry__init
                      (Temporal__Api__Nexus__V1__StartOperationRequest__CallbackHeaderEntry         *message)
@@ -205,26 +89,6 @@ void   temporal__api__nexus__v1__start_operation_request__init
   static const Temporal__Api__Nexus__V1__StartOperationRequest init_value = TEMPORAL__API__NEXUS__V1__START_OPERATION_REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__nexus__v1__start_operation_request__get_packed_size
-                     (const Temporal__Api__Nexus__V1__StartOperationRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__start_operation_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__start_operation_request__pack
-                     (const Temporal__Api__Nexus__V1__StartOperationRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__start_operation_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__start_operation_request__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__StartOperationRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__start_operation_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Nexus__V1__StartOperationRequest *
        temporal__api__nexus__v1__start_operation_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -235,40 +99,11 @@ Temporal__Api__Nexus__V1__StartOperationRequest *
      protobuf_c_message_unpack (&temporal__api__nexus__v1__start_operation_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__nexus__v1__start_operation_request__free_unpacked
-                     (Temporal__Api__Nexus__V1__StartOperationRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__start_operation_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__nexus__v1__cancel_operation_request__init
                      (Temporal__Api__Nexus__V1__CancelOperationRequest         *message)
 {
   static const Temporal__Api__Nexus__V1__CancelOperationRequest init_value = TEMPORAL__API__NEXUS__V1__CANCEL_OPERATION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__nexus__v1__cancel_operation_request__get_packed_size
-                     (const Temporal__Api__Nexus__V1__CancelOperationRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__cancel_operation_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__cancel_operation_request__pack
-                     (const Temporal__Api__Nexus__V1__CancelOperationRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__cancel_operation_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__cancel_operation_request__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__CancelOperationRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__cancel_operation_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Nexus__V1__CancelOperationRequest *
        temporal__api__nexus__v1__cancel_operation_request__unpack
@@ -279,15 +114,6 @@ Temporal__Api__Nexus__V1__CancelOperationRequest *
   return (Temporal__Api__Nexus__V1__CancelOperationRequest *)
      protobuf_c_message_unpack (&temporal__api__nexus__v1__cancel_operation_request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__nexus__v1__cancel_operation_request__free_unpacked
-                     (Temporal__Api__Nexus__V1__CancelOperationRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__cancel_operation_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__nexus__v1__request__capabilities__init
                      (Temporal__Api__Nexus__V1__Request__Capabilities         *message)
@@ -307,26 +133,6 @@ void   temporal__api__nexus__v1__request__init
   static const Temporal__Api__Nexus__V1__Request init_value = TEMPORAL__API__NEXUS__V1__REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__nexus__v1__request__get_packed_size
-                     (const Temporal__Api__Nexus__V1__Request *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__request__pack
-                     (const Temporal__Api__Nexus__V1__Request *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__request__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__Request *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Nexus__V1__Request *
        temporal__api__nexus__v1__request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -336,15 +142,6 @@ Temporal__Api__Nexus__V1__Request *
   return (Temporal__Api__Nexus__V1__Request *)
      protobuf_c_message_unpack (&temporal__api__nexus__v1__request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__nexus__v1__request__free_unpacked
-                     (Temporal__Api__Nexus__V1__Request *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__nexus__v1__start_operation_response__sync__init
                      (Temporal__Api__Nexus__V1__StartOperationResponse__Sync         *message)
@@ -364,26 +161,6 @@ void   temporal__api__nexus__v1__start_operation_response__init
   static const Temporal__Api__Nexus__V1__StartOperationResponse init_value = TEMPORAL__API__NEXUS__V1__START_OPERATION_RESPONSE__INIT;
   *message = init_value;
 }
-size_t temporal__api__nexus__v1__start_operation_response__get_packed_size
-                     (const Temporal__Api__Nexus__V1__StartOperationResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__start_operation_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__start_operation_response__pack
-                     (const Temporal__Api__Nexus__V1__StartOperationResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__start_operation_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__start_operation_response__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__StartOperationResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__start_operation_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Nexus__V1__StartOperationResponse *
        temporal__api__nexus__v1__start_operation_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -394,40 +171,11 @@ Temporal__Api__Nexus__V1__StartOperationResponse *
      protobuf_c_message_unpack (&temporal__api__nexus__v1__start_operation_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__nexus__v1__start_operation_response__free_unpacked
-                     (Temporal__Api__Nexus__V1__StartOperationResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__start_operation_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__nexus__v1__cancel_operation_response__init
                      (Temporal__Api__Nexus__V1__CancelOperationResponse         *message)
 {
   static const Temporal__Api__Nexus__V1__CancelOperationResponse init_value = TEMPORAL__API__NEXUS__V1__CANCEL_OPERATION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__nexus__v1__cancel_operation_response__get_packed_size
-                     (const Temporal__Api__Nexus__V1__CancelOperationResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__cancel_operation_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__cancel_operation_response__pack
-                     (const Temporal__Api__Nexus__V1__CancelOperationResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__cancel_operation_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__cancel_operation_response__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__CancelOperationResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__cancel_operation_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Nexus__V1__CancelOperationResponse *
        temporal__api__nexus__v1__cancel_operation_response__unpack
@@ -439,40 +187,11 @@ Temporal__Api__Nexus__V1__CancelOperationResponse *
      protobuf_c_message_unpack (&temporal__api__nexus__v1__cancel_operation_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__nexus__v1__cancel_operation_response__free_unpacked
-                     (Temporal__Api__Nexus__V1__CancelOperationResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__cancel_operation_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__nexus__v1__response__init
                      (Temporal__Api__Nexus__V1__Response         *message)
 {
   static const Temporal__Api__Nexus__V1__Response init_value = TEMPORAL__API__NEXUS__V1__RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__nexus__v1__response__get_packed_size
-                     (const Temporal__Api__Nexus__V1__Response *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__response__pack
-                     (const Temporal__Api__Nexus__V1__Response *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__response__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__Response *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Nexus__V1__Response *
        temporal__api__nexus__v1__response__unpack
@@ -484,40 +203,11 @@ Temporal__Api__Nexus__V1__Response *
      protobuf_c_message_unpack (&temporal__api__nexus__v1__response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__nexus__v1__response__free_unpacked
-                     (Temporal__Api__Nexus__V1__Response *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__nexus__v1__endpoint__init
                      (Temporal__Api__Nexus__V1__Endpoint         *message)
 {
   static const Temporal__Api__Nexus__V1__Endpoint init_value = TEMPORAL__API__NEXUS__V1__ENDPOINT__INIT;
   *message = init_value;
-}
-size_t temporal__api__nexus__v1__endpoint__get_packed_size
-                     (const Temporal__Api__Nexus__V1__Endpoint *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__endpoint__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__endpoint__pack
-                     (const Temporal__Api__Nexus__V1__Endpoint *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__endpoint__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__endpoint__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__Endpoint *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__endpoint__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Nexus__V1__Endpoint *
        temporal__api__nexus__v1__endpoint__unpack
@@ -529,40 +219,11 @@ Temporal__Api__Nexus__V1__Endpoint *
      protobuf_c_message_unpack (&temporal__api__nexus__v1__endpoint__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__nexus__v1__endpoint__free_unpacked
-                     (Temporal__Api__Nexus__V1__Endpoint *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__endpoint__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__nexus__v1__endpoint_spec__init
                      (Temporal__Api__Nexus__V1__EndpointSpec         *message)
 {
   static const Temporal__Api__Nexus__V1__EndpointSpec init_value = TEMPORAL__API__NEXUS__V1__ENDPOINT_SPEC__INIT;
   *message = init_value;
-}
-size_t temporal__api__nexus__v1__endpoint_spec__get_packed_size
-                     (const Temporal__Api__Nexus__V1__EndpointSpec *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__endpoint_spec__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__endpoint_spec__pack
-                     (const Temporal__Api__Nexus__V1__EndpointSpec *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__endpoint_spec__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__endpoint_spec__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__EndpointSpec *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__endpoint_spec__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Nexus__V1__EndpointSpec *
        temporal__api__nexus__v1__endpoint_spec__unpack
@@ -573,15 +234,6 @@ Temporal__Api__Nexus__V1__EndpointSpec *
   return (Temporal__Api__Nexus__V1__EndpointSpec *)
      protobuf_c_message_unpack (&temporal__api__nexus__v1__endpoint_spec__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__nexus__v1__endpoint_spec__free_unpacked
-                     (Temporal__Api__Nexus__V1__EndpointSpec *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__endpoint_spec__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__nexus__v1__endpoint_target__worker__init
                      (Temporal__Api__Nexus__V1__EndpointTarget__Worker         *message)
@@ -601,26 +253,6 @@ void   temporal__api__nexus__v1__endpoint_target__init
   static const Temporal__Api__Nexus__V1__EndpointTarget init_value = TEMPORAL__API__NEXUS__V1__ENDPOINT_TARGET__INIT;
   *message = init_value;
 }
-size_t temporal__api__nexus__v1__endpoint_target__get_packed_size
-                     (const Temporal__Api__Nexus__V1__EndpointTarget *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__endpoint_target__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__endpoint_target__pack
-                     (const Temporal__Api__Nexus__V1__EndpointTarget *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__endpoint_target__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__endpoint_target__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__EndpointTarget *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__endpoint_target__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Nexus__V1__EndpointTarget *
        temporal__api__nexus__v1__endpoint_target__unpack
                      (ProtobufCAllocator  *allocator,
@@ -631,40 +263,11 @@ Temporal__Api__Nexus__V1__EndpointTarget *
      protobuf_c_message_unpack (&temporal__api__nexus__v1__endpoint_target__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__nexus__v1__endpoint_target__free_unpacked
-                     (Temporal__Api__Nexus__V1__EndpointTarget *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__endpoint_target__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__nexus__v1__propagated_serialization_context__init
                      (Temporal__Api__Nexus__V1__PropagatedSerializationContext         *message)
 {
   static const Temporal__Api__Nexus__V1__PropagatedSerializationContext init_value = TEMPORAL__API__NEXUS__V1__PROPAGATED_SERIALIZATION_CONTEXT__INIT;
   *message = init_value;
-}
-size_t temporal__api__nexus__v1__propagated_serialization_context__get_packed_size
-                     (const Temporal__Api__Nexus__V1__PropagatedSerializationContext *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__propagated_serialization_context__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__propagated_serialization_context__pack
-                     (const Temporal__Api__Nexus__V1__PropagatedSerializationContext *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__propagated_serialization_context__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__propagated_serialization_context__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__PropagatedSerializationContext *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__propagated_serialization_context__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Nexus__V1__PropagatedSerializationContext *
        temporal__api__nexus__v1__propagated_serialization_context__unpack
@@ -676,40 +279,11 @@ Temporal__Api__Nexus__V1__PropagatedSerializationContext *
      protobuf_c_message_unpack (&temporal__api__nexus__v1__propagated_serialization_context__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__nexus__v1__propagated_serialization_context__free_unpacked
-                     (Temporal__Api__Nexus__V1__PropagatedSerializationContext *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__propagated_serialization_context__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__init
                      (Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo         *message)
 {
   static const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo init_value = TEMPORAL__API__NEXUS__V1__NEXUS_OPERATION_EXECUTION_CANCELLATION_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__get_packed_size
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__pack
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *
        temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__unpack
@@ -720,15 +294,6 @@ Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *
   return (Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *)
      protobuf_c_message_unpack (&temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__free_unpacked
-                     (Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__init
                      (Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry         *message)
@@ -742,26 +307,6 @@ void   temporal__api__nexus__v1__nexus_operation_execution_info__init
   static const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo init_value = TEMPORAL__API__NEXUS__V1__NEXUS_OPERATION_EXECUTION_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__nexus__v1__nexus_operation_execution_info__get_packed_size
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__nexus_operation_execution_info__pack
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__nexus_operation_execution_info__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *
        temporal__api__nexus__v1__nexus_operation_execution_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -772,40 +317,11 @@ Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *
      protobuf_c_message_unpack (&temporal__api__nexus__v1__nexus_operation_execution_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__nexus__v1__nexus_operation_execution_info__free_unpacked
-                     (Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__nexus__v1__nexus_operation_execution_list_info__init
                      (Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo         *message)
 {
   static const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo init_value = TEMPORAL__API__NEXUS__V1__NEXUS_OPERATION_EXECUTION_LIST_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__nexus__v1__nexus_operation_execution_list_info__get_packed_size
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_list_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__nexus__v1__nexus_operation_execution_list_info__pack
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_list_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__nexus__v1__nexus_operation_execution_list_info__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_list_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *
        temporal__api__nexus__v1__nexus_operation_execution_list_info__unpack
@@ -816,15 +332,6 @@ Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *
   return (Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *)
      protobuf_c_message_unpack (&temporal__api__nexus__v1__nexus_operation_execution_list_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__nexus__v1__nexus_operation_execution_list_info__free_unpacked
-                     (Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_list_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__nexus__v1__failure__metadata_entry__field_descriptors[2] =
 {

@@ -19,26 +19,6 @@ void   temporal__api__workflowservice__v1__start_nexus_operation_execution_reque
   static const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__START_NEXUS_OPERATION_EXECUTION_REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__start_nexus_operation_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__start_nexus_operation_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__start_nexus_operation_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest *
        temporal__api__workflowservice__v1__start_nexus_operation_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -49,40 +29,11 @@ Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__start_nexus_operation_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__start_nexus_operation_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_nexus_operation_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__start_nexus_operation_execution_response__init
                      (Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__START_NEXUS_OPERATION_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__start_nexus_operation_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__start_nexus_operation_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__start_nexus_operation_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse *
        temporal__api__workflowservice__v1__start_nexus_operation_execution_response__unpack
@@ -94,40 +45,11 @@ Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__start_nexus_operation_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__start_nexus_operation_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_nexus_operation_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_NEXUS_OPERATION_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest *
        temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__unpack
@@ -139,40 +61,11 @@ Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_NEXUS_OPERATION_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse *
        temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__unpack
@@ -184,40 +77,11 @@ Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__init
                      (Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_NEXUS_OPERATION_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest *
        temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__unpack
@@ -229,40 +93,11 @@ Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__init
                      (Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_NEXUS_OPERATION_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse *
        temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__unpack
@@ -274,40 +109,11 @@ Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_nexus_operation_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_NEXUS_OPERATION_EXECUTIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_nexus_operation_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_nexus_operation_executions_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_nexus_operation_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_nexus_operation_executions_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_nexus_operation_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_nexus_operation_executions_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest *
        temporal__api__workflowservice__v1__list_nexus_operation_executions_request__unpack
@@ -319,40 +125,11 @@ Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_nexus_operation_executions_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_nexus_operation_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_nexus_operation_executions_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_nexus_operation_executions_response__init
                      (Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_NEXUS_OPERATION_EXECUTIONS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_nexus_operation_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_nexus_operation_executions_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_nexus_operation_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_nexus_operation_executions_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_nexus_operation_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_nexus_operation_executions_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse *
        temporal__api__workflowservice__v1__list_nexus_operation_executions_response__unpack
@@ -364,40 +141,11 @@ Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_nexus_operation_executions_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_nexus_operation_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_nexus_operation_executions_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__count_nexus_operation_executions_request__init
                      (Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__COUNT_NEXUS_OPERATION_EXECUTIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__count_nexus_operation_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_nexus_operation_executions_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__count_nexus_operation_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_nexus_operation_executions_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__count_nexus_operation_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_nexus_operation_executions_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest *
        temporal__api__workflowservice__v1__count_nexus_operation_executions_request__unpack
@@ -408,15 +156,6 @@ Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest *
   return (Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__count_nexus_operation_executions_request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__count_nexus_operation_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_nexus_operation_executions_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__count_nexus_operation_executions_response__aggregation_group__init
                      (Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse__AggregationGroup         *message)
@@ -430,26 +169,6 @@ void   temporal__api__workflowservice__v1__count_nexus_operation_executions_resp
   static const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__COUNT_NEXUS_OPERATION_EXECUTIONS_RESPONSE__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__count_nexus_operation_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_nexus_operation_executions_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__count_nexus_operation_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_nexus_operation_executions_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__count_nexus_operation_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_nexus_operation_executions_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse *
        temporal__api__workflowservice__v1__count_nexus_operation_executions_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -460,40 +179,11 @@ Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__count_nexus_operation_executions_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__count_nexus_operation_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_nexus_operation_executions_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__init
                      (Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__REQUEST_CANCEL_NEXUS_OPERATION_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest *
        temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__unpack
@@ -505,40 +195,11 @@ Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest 
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__init
                      (Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__REQUEST_CANCEL_NEXUS_OPERATION_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse *
        temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__unpack
@@ -550,40 +211,11 @@ Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__init
                      (Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__TERMINATE_NEXUS_OPERATION_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest *
        temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__unpack
@@ -595,40 +227,11 @@ Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__init
                      (Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__TERMINATE_NEXUS_OPERATION_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse *
        temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__unpack
@@ -640,40 +243,11 @@ Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__init
                      (Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_NEXUS_OPERATION_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest *
        temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__unpack
@@ -685,40 +259,11 @@ Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__init
                      (Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_NEXUS_OPERATION_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse *
        temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__unpack
@@ -729,15 +274,6 @@ Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse *
   return (Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_nexus_operation_execution_request__nexus_header_entry__field_descriptors[2] =
 {

@@ -13,26 +13,6 @@ void   temporal__api__operatorservice__v1__list_search_attributes_request__init
   static const Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__LIST_SEARCH_ATTRIBUTES_REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__operatorservice__v1__list_search_attributes_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_search_attributes_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__list_search_attributes_request__pack
-                     (const Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_search_attributes_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__list_search_attributes_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_search_attributes_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *
        temporal__api__operatorservice__v1__list_search_attributes_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -42,15 +22,6 @@ Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *
   return (Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *)
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__list_search_attributes_request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__operatorservice__v1__list_search_attributes_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_search_attributes_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__operatorservice__v1__list_search_attributes_response__custom_attributes_entry__init
                      (Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse__CustomAttributesEntry         *message)
@@ -76,26 +47,6 @@ void   temporal__api__operatorservice__v1__list_search_attributes_response__init
   static const Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__LIST_SEARCH_ATTRIBUTES_RESPONSE__INIT;
   *message = init_value;
 }
-size_t temporal__api__operatorservice__v1__list_search_attributes_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_search_attributes_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__list_search_attributes_response__pack
-                     (const Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_search_attributes_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__list_search_attributes_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_search_attributes_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse *
        temporal__api__operatorservice__v1__list_search_attributes_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -105,15 +56,6 @@ Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse *
   return (Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse *)
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__list_search_attributes_response__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__operatorservice__v1__list_search_attributes_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_search_attributes_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__operatorservice__v1__add_search_attributes_request__search_attributes_entry__init
                      (Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest__SearchAttributesEntry         *message)
@@ -127,26 +69,6 @@ void   temporal__api__operatorservice__v1__add_search_attributes_request__init
   static const Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__ADD_SEARCH_ATTRIBUTES_REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__operatorservice__v1__add_search_attributes_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__add_search_attributes_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__add_search_attributes_request__pack
-                     (const Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__add_search_attributes_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__add_search_attributes_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__add_search_attributes_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest *
        temporal__api__operatorservice__v1__add_search_attributes_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -157,40 +79,11 @@ Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__add_search_attributes_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__add_search_attributes_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__add_search_attributes_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__add_search_attributes_response__init
                      (Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse         *message)
 {
   static const Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__ADD_SEARCH_ATTRIBUTES_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__add_search_attributes_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__add_search_attributes_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__add_search_attributes_response__pack
-                     (const Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__add_search_attributes_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__add_search_attributes_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__add_search_attributes_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse *
        temporal__api__operatorservice__v1__add_search_attributes_response__unpack
@@ -202,40 +95,11 @@ Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__add_search_attributes_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__add_search_attributes_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__add_search_attributes_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__remove_search_attributes_request__init
                      (Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest         *message)
 {
   static const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__REMOVE_SEARCH_ATTRIBUTES_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__remove_search_attributes_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__remove_search_attributes_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__remove_search_attributes_request__pack
-                     (const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__remove_search_attributes_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__remove_search_attributes_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__remove_search_attributes_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest *
        temporal__api__operatorservice__v1__remove_search_attributes_request__unpack
@@ -247,40 +111,11 @@ Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__remove_search_attributes_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__remove_search_attributes_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__remove_search_attributes_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__remove_search_attributes_response__init
                      (Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse         *message)
 {
   static const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__REMOVE_SEARCH_ATTRIBUTES_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__remove_search_attributes_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__remove_search_attributes_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__remove_search_attributes_response__pack
-                     (const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__remove_search_attributes_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__remove_search_attributes_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__remove_search_attributes_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse *
        temporal__api__operatorservice__v1__remove_search_attributes_response__unpack
@@ -292,40 +127,11 @@ Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__remove_search_attributes_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__remove_search_attributes_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__remove_search_attributes_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__delete_namespace_request__init
                      (Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest         *message)
 {
   static const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__DELETE_NAMESPACE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__delete_namespace_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__delete_namespace_request__pack
-                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__delete_namespace_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *
        temporal__api__operatorservice__v1__delete_namespace_request__unpack
@@ -337,40 +143,11 @@ Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__delete_namespace_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__delete_namespace_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__delete_namespace_response__init
                      (Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse         *message)
 {
   static const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__DELETE_NAMESPACE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__delete_namespace_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__delete_namespace_response__pack
-                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__delete_namespace_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *
        temporal__api__operatorservice__v1__delete_namespace_response__unpack
@@ -382,40 +159,11 @@ Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__delete_namespace_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__delete_namespace_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__list_clusters_request__init
                      (Temporal__Api__Operatorservice__V1__ListClustersRequest         *message)
 {
   static const Temporal__Api__Operatorservice__V1__ListClustersRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__LIST_CLUSTERS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__list_clusters_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ListClustersRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__list_clusters_request__pack
-                     (const Temporal__Api__Operatorservice__V1__ListClustersRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__list_clusters_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ListClustersRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__ListClustersRequest *
        temporal__api__operatorservice__v1__list_clusters_request__unpack
@@ -427,40 +175,11 @@ Temporal__Api__Operatorservice__V1__ListClustersRequest *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__list_clusters_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__list_clusters_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ListClustersRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__list_clusters_response__init
                      (Temporal__Api__Operatorservice__V1__ListClustersResponse         *message)
 {
   static const Temporal__Api__Operatorservice__V1__ListClustersResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__LIST_CLUSTERS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__list_clusters_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ListClustersResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__list_clusters_response__pack
-                     (const Temporal__Api__Operatorservice__V1__ListClustersResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__list_clusters_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ListClustersResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__ListClustersResponse *
        temporal__api__operatorservice__v1__list_clusters_response__unpack
@@ -472,40 +191,11 @@ Temporal__Api__Operatorservice__V1__ListClustersResponse *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__list_clusters_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__list_clusters_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ListClustersResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__cluster_metadata__init
                      (Temporal__Api__Operatorservice__V1__ClusterMetadata         *message)
 {
   static const Temporal__Api__Operatorservice__V1__ClusterMetadata init_value = TEMPORAL__API__OPERATORSERVICE__V1__CLUSTER_METADATA__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__cluster_metadata__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ClusterMetadata *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__cluster_metadata__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__cluster_metadata__pack
-                     (const Temporal__Api__Operatorservice__V1__ClusterMetadata *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__cluster_metadata__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__cluster_metadata__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ClusterMetadata *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__cluster_metadata__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__ClusterMetadata *
        temporal__api__operatorservice__v1__cluster_metadata__unpack
@@ -517,40 +207,11 @@ Temporal__Api__Operatorservice__V1__ClusterMetadata *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__cluster_metadata__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__cluster_metadata__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ClusterMetadata *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__cluster_metadata__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__get_nexus_endpoint_request__init
                      (Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest         *message)
 {
   static const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__GET_NEXUS_ENDPOINT_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__get_nexus_endpoint_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__get_nexus_endpoint_request__pack
-                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__get_nexus_endpoint_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *
        temporal__api__operatorservice__v1__get_nexus_endpoint_request__unpack
@@ -562,40 +223,11 @@ Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__get_nexus_endpoint_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__get_nexus_endpoint_response__init
                      (Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse         *message)
 {
   static const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__GET_NEXUS_ENDPOINT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__get_nexus_endpoint_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__get_nexus_endpoint_response__pack
-                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__get_nexus_endpoint_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *
        temporal__api__operatorservice__v1__get_nexus_endpoint_response__unpack
@@ -607,40 +239,11 @@ Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__get_nexus_endpoint_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__create_nexus_endpoint_request__init
                      (Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest         *message)
 {
   static const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__CREATE_NEXUS_ENDPOINT_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__create_nexus_endpoint_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__create_nexus_endpoint_request__pack
-                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__create_nexus_endpoint_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *
        temporal__api__operatorservice__v1__create_nexus_endpoint_request__unpack
@@ -652,40 +255,11 @@ Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__create_nexus_endpoint_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__create_nexus_endpoint_response__init
                      (Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse         *message)
 {
   static const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__CREATE_NEXUS_ENDPOINT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__create_nexus_endpoint_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__create_nexus_endpoint_response__pack
-                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__create_nexus_endpoint_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *
        temporal__api__operatorservice__v1__create_nexus_endpoint_response__unpack
@@ -697,40 +271,11 @@ Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__create_nexus_endpoint_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__update_nexus_endpoint_request__init
                      (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest         *message)
 {
   static const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__UPDATE_NEXUS_ENDPOINT_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__update_nexus_endpoint_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__update_nexus_endpoint_request__pack
-                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__update_nexus_endpoint_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *
        temporal__api__operatorservice__v1__update_nexus_endpoint_request__unpack
@@ -742,40 +287,11 @@ Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__update_nexus_endpoint_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__update_nexus_endpoint_response__init
                      (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse         *message)
 {
   static const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__UPDATE_NEXUS_ENDPOINT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__update_nexus_endpoint_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__update_nexus_endpoint_response__pack
-                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__update_nexus_endpoint_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *
        temporal__api__operatorservice__v1__update_nexus_endpoint_response__unpack
@@ -787,40 +303,11 @@ Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__update_nexus_endpoint_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__delete_nexus_endpoint_request__init
                      (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest         *message)
 {
   static const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__DELETE_NEXUS_ENDPOINT_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_request__pack
-                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *
        temporal__api__operatorservice__v1__delete_nexus_endpoint_request__unpack
@@ -832,40 +319,11 @@ Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__delete_nexus_endpoint_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__delete_nexus_endpoint_response__init
                      (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse         *message)
 {
   static const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__DELETE_NEXUS_ENDPOINT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_response__pack
-                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *
        temporal__api__operatorservice__v1__delete_nexus_endpoint_response__unpack
@@ -877,40 +335,11 @@ Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__delete_nexus_endpoint_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__list_nexus_endpoints_request__init
                      (Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest         *message)
 {
   static const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__LIST_NEXUS_ENDPOINTS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__list_nexus_endpoints_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__list_nexus_endpoints_request__pack
-                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__list_nexus_endpoints_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *
        temporal__api__operatorservice__v1__list_nexus_endpoints_request__unpack
@@ -922,40 +351,11 @@ Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__operatorservice__v1__list_nexus_endpoints_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__operatorservice__v1__list_nexus_endpoints_response__init
                      (Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse         *message)
 {
   static const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__LIST_NEXUS_ENDPOINTS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__operatorservice__v1__list_nexus_endpoints_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__operatorservice__v1__list_nexus_endpoints_response__pack
-                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__operatorservice__v1__list_nexus_endpoints_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *
        temporal__api__operatorservice__v1__list_nexus_endpoints_response__unpack
@@ -966,15 +366,6 @@ Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *
   return (Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *)
      protobuf_c_message_unpack (&temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__operatorservice__v1__list_nexus_endpoints_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__list_search_attributes_request__field_descriptors[1] =
 {

@@ -13,26 +13,6 @@ void   temporal__api__protocol__v1__message__init
   static const Temporal__Api__Protocol__V1__Message init_value = TEMPORAL__API__PROTOCOL__V1__MESSAGE__INIT;
   *message = init_value;
 }
-size_t temporal__api__protocol__v1__message__get_packed_size
-                     (const Temporal__Api__Protocol__V1__Message *message)
-{
-  assert(message->base.descriptor == &temporal__api__protocol__v1__message__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__protocol__v1__message__pack
-                     (const Temporal__Api__Protocol__V1__Message *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__protocol__v1__message__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__protocol__v1__message__pack_to_buffer
-                     (const Temporal__Api__Protocol__V1__Message *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__protocol__v1__message__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Protocol__V1__Message *
        temporal__api__protocol__v1__message__unpack
                      (ProtobufCAllocator  *allocator,
@@ -42,15 +22,6 @@ Temporal__Api__Protocol__V1__Message *
   return (Temporal__Api__Protocol__V1__Message *)
      protobuf_c_message_unpack (&temporal__api__protocol__v1__message__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__protocol__v1__message__free_unpacked
-                     (Temporal__Api__Protocol__V1__Message *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__protocol__v1__message__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__protocol__v1__message__field_descriptors[4] =
 {

@@ -13,26 +13,6 @@ void   temporal__api__query__v1__workflow_query__init
   static const Temporal__Api__Query__V1__WorkflowQuery init_value = TEMPORAL__API__QUERY__V1__WORKFLOW_QUERY__INIT;
   *message = init_value;
 }
-size_t temporal__api__query__v1__workflow_query__get_packed_size
-                     (const Temporal__Api__Query__V1__WorkflowQuery *message)
-{
-  assert(message->base.descriptor == &temporal__api__query__v1__workflow_query__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__query__v1__workflow_query__pack
-                     (const Temporal__Api__Query__V1__WorkflowQuery *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__query__v1__workflow_query__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__query__v1__workflow_query__pack_to_buffer
-                     (const Temporal__Api__Query__V1__WorkflowQuery *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__query__v1__workflow_query__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Query__V1__WorkflowQuery *
        temporal__api__query__v1__workflow_query__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Query__V1__WorkflowQuery *
      protobuf_c_message_unpack (&temporal__api__query__v1__workflow_query__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__query__v1__workflow_query__free_unpacked
-                     (Temporal__Api__Query__V1__WorkflowQuery *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__query__v1__workflow_query__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__query__v1__workflow_query_result__init
                      (Temporal__Api__Query__V1__WorkflowQueryResult         *message)
 {
   static const Temporal__Api__Query__V1__WorkflowQueryResult init_value = TEMPORAL__API__QUERY__V1__WORKFLOW_QUERY_RESULT__INIT;
   *message = init_value;
-}
-size_t temporal__api__query__v1__workflow_query_result__get_packed_size
-                     (const Temporal__Api__Query__V1__WorkflowQueryResult *message)
-{
-  assert(message->base.descriptor == &temporal__api__query__v1__workflow_query_result__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__query__v1__workflow_query_result__pack
-                     (const Temporal__Api__Query__V1__WorkflowQueryResult *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__query__v1__workflow_query_result__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__query__v1__workflow_query_result__pack_to_buffer
-                     (const Temporal__Api__Query__V1__WorkflowQueryResult *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__query__v1__workflow_query_result__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Query__V1__WorkflowQueryResult *
        temporal__api__query__v1__workflow_query_result__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Query__V1__WorkflowQueryResult *
      protobuf_c_message_unpack (&temporal__api__query__v1__workflow_query_result__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__query__v1__workflow_query_result__free_unpacked
-                     (Temporal__Api__Query__V1__WorkflowQueryResult *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__query__v1__workflow_query_result__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__query__v1__query_rejected__init
                      (Temporal__Api__Query__V1__QueryRejected         *message)
 {
   static const Temporal__Api__Query__V1__QueryRejected init_value = TEMPORAL__API__QUERY__V1__QUERY_REJECTED__INIT;
   *message = init_value;
-}
-size_t temporal__api__query__v1__query_rejected__get_packed_size
-                     (const Temporal__Api__Query__V1__QueryRejected *message)
-{
-  assert(message->base.descriptor == &temporal__api__query__v1__query_rejected__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__query__v1__query_rejected__pack
-                     (const Temporal__Api__Query__V1__QueryRejected *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__query__v1__query_rejected__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__query__v1__query_rejected__pack_to_buffer
-                     (const Temporal__Api__Query__V1__QueryRejected *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__query__v1__query_rejected__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Query__V1__QueryRejected *
        temporal__api__query__v1__query_rejected__unpack
@@ -132,15 +54,6 @@ Temporal__Api__Query__V1__QueryRejected *
   return (Temporal__Api__Query__V1__QueryRejected *)
      protobuf_c_message_unpack (&temporal__api__query__v1__query_rejected__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__query__v1__query_rejected__free_unpacked
-                     (Temporal__Api__Query__V1__QueryRejected *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__query__v1__query_rejected__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__query__v1__workflow_query__field_descriptors[3] =
 {

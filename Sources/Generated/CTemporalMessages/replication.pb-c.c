@@ -13,26 +13,6 @@ void   temporal__api__replication__v1__cluster_replication_config__init
   static const Temporal__Api__Replication__V1__ClusterReplicationConfig init_value = TEMPORAL__API__REPLICATION__V1__CLUSTER_REPLICATION_CONFIG__INIT;
   *message = init_value;
 }
-size_t temporal__api__replication__v1__cluster_replication_config__get_packed_size
-                     (const Temporal__Api__Replication__V1__ClusterReplicationConfig *message)
-{
-  assert(message->base.descriptor == &temporal__api__replication__v1__cluster_replication_config__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__replication__v1__cluster_replication_config__pack
-                     (const Temporal__Api__Replication__V1__ClusterReplicationConfig *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__replication__v1__cluster_replication_config__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__replication__v1__cluster_replication_config__pack_to_buffer
-                     (const Temporal__Api__Replication__V1__ClusterReplicationConfig *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__replication__v1__cluster_replication_config__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Replication__V1__ClusterReplicationConfig *
        temporal__api__replication__v1__cluster_replication_config__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Replication__V1__ClusterReplicationConfig *
      protobuf_c_message_unpack (&temporal__api__replication__v1__cluster_replication_config__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__replication__v1__cluster_replication_config__free_unpacked
-                     (Temporal__Api__Replication__V1__ClusterReplicationConfig *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__replication__v1__cluster_replication_config__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__replication__v1__namespace_replication_config__init
                      (Temporal__Api__Replication__V1__NamespaceReplicationConfig         *message)
 {
   static const Temporal__Api__Replication__V1__NamespaceReplicationConfig init_value = TEMPORAL__API__REPLICATION__V1__NAMESPACE_REPLICATION_CONFIG__INIT;
   *message = init_value;
-}
-size_t temporal__api__replication__v1__namespace_replication_config__get_packed_size
-                     (const Temporal__Api__Replication__V1__NamespaceReplicationConfig *message)
-{
-  assert(message->base.descriptor == &temporal__api__replication__v1__namespace_replication_config__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__replication__v1__namespace_replication_config__pack
-                     (const Temporal__Api__Replication__V1__NamespaceReplicationConfig *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__replication__v1__namespace_replication_config__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__replication__v1__namespace_replication_config__pack_to_buffer
-                     (const Temporal__Api__Replication__V1__NamespaceReplicationConfig *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__replication__v1__namespace_replication_config__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Replication__V1__NamespaceReplicationConfig *
        temporal__api__replication__v1__namespace_replication_config__unpack
@@ -87,15 +38,6 @@ Temporal__Api__Replication__V1__NamespaceReplicationConfig *
   return (Temporal__Api__Replication__V1__NamespaceReplicationConfig *)
      protobuf_c_message_unpack (&temporal__api__replication__v1__namespace_replication_config__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__replication__v1__namespace_replication_config__free_unpacked
-                     (Temporal__Api__Replication__V1__NamespaceReplicationConfig *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__replication__v1__namespace_replication_config__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__replication__v1__cluster_replication_config__field_descriptors[1] =
 {

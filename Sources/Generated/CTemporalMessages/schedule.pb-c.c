@@ -13,26 +13,6 @@ void   temporal__api__schedule__v1__calendar_spec__init
   static const Temporal__Api__Schedule__V1__CalendarSpec init_value = TEMPORAL__API__SCHEDULE__V1__CALENDAR_SPEC__INIT;
   *message = init_value;
 }
-size_t temporal__api__schedule__v1__calendar_spec__get_packed_size
-                     (const Temporal__Api__Schedule__V1__CalendarSpec *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__calendar_spec__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__calendar_spec__pack
-                     (const Temporal__Api__Schedule__V1__CalendarSpec *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__calendar_spec__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__calendar_spec__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__CalendarSpec *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__calendar_spec__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Schedule__V1__CalendarSpec *
        temporal__api__schedule__v1__calendar_spec__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Schedule__V1__CalendarSpec *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__calendar_spec__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__calendar_spec__free_unpacked
-                     (Temporal__Api__Schedule__V1__CalendarSpec *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__calendar_spec__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__range__init
                      (Temporal__Api__Schedule__V1__Range         *message)
 {
   static const Temporal__Api__Schedule__V1__Range init_value = TEMPORAL__API__SCHEDULE__V1__RANGE__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__range__get_packed_size
-                     (const Temporal__Api__Schedule__V1__Range *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__range__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__range__pack
-                     (const Temporal__Api__Schedule__V1__Range *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__range__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__range__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__Range *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__range__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__Range *
        temporal__api__schedule__v1__range__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Schedule__V1__Range *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__range__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__range__free_unpacked
-                     (Temporal__Api__Schedule__V1__Range *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__range__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__structured_calendar_spec__init
                      (Temporal__Api__Schedule__V1__StructuredCalendarSpec         *message)
 {
   static const Temporal__Api__Schedule__V1__StructuredCalendarSpec init_value = TEMPORAL__API__SCHEDULE__V1__STRUCTURED_CALENDAR_SPEC__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__structured_calendar_spec__get_packed_size
-                     (const Temporal__Api__Schedule__V1__StructuredCalendarSpec *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__structured_calendar_spec__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__structured_calendar_spec__pack
-                     (const Temporal__Api__Schedule__V1__StructuredCalendarSpec *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__structured_calendar_spec__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__structured_calendar_spec__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__StructuredCalendarSpec *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__structured_calendar_spec__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__StructuredCalendarSpec *
        temporal__api__schedule__v1__structured_calendar_spec__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Schedule__V1__StructuredCalendarSpec *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__structured_calendar_spec__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__structured_calendar_spec__free_unpacked
-                     (Temporal__Api__Schedule__V1__StructuredCalendarSpec *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__structured_calendar_spec__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__interval_spec__init
                      (Temporal__Api__Schedule__V1__IntervalSpec         *message)
 {
   static const Temporal__Api__Schedule__V1__IntervalSpec init_value = TEMPORAL__API__SCHEDULE__V1__INTERVAL_SPEC__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__interval_spec__get_packed_size
-                     (const Temporal__Api__Schedule__V1__IntervalSpec *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__interval_spec__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__interval_spec__pack
-                     (const Temporal__Api__Schedule__V1__IntervalSpec *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__interval_spec__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__interval_spec__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__IntervalSpec *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__interval_spec__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__IntervalSpec *
        temporal__api__schedule__v1__interval_spec__unpack
@@ -178,40 +71,11 @@ Temporal__Api__Schedule__V1__IntervalSpec *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__interval_spec__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__interval_spec__free_unpacked
-                     (Temporal__Api__Schedule__V1__IntervalSpec *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__interval_spec__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__schedule_spec__init
                      (Temporal__Api__Schedule__V1__ScheduleSpec         *message)
 {
   static const Temporal__Api__Schedule__V1__ScheduleSpec init_value = TEMPORAL__API__SCHEDULE__V1__SCHEDULE_SPEC__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__schedule_spec__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleSpec *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_spec__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__schedule_spec__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleSpec *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_spec__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__schedule_spec__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleSpec *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_spec__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__ScheduleSpec *
        temporal__api__schedule__v1__schedule_spec__unpack
@@ -223,40 +87,11 @@ Temporal__Api__Schedule__V1__ScheduleSpec *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__schedule_spec__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__schedule_spec__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleSpec *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_spec__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__schedule_policies__init
                      (Temporal__Api__Schedule__V1__SchedulePolicies         *message)
 {
   static const Temporal__Api__Schedule__V1__SchedulePolicies init_value = TEMPORAL__API__SCHEDULE__V1__SCHEDULE_POLICIES__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__schedule_policies__get_packed_size
-                     (const Temporal__Api__Schedule__V1__SchedulePolicies *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_policies__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__schedule_policies__pack
-                     (const Temporal__Api__Schedule__V1__SchedulePolicies *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_policies__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__schedule_policies__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__SchedulePolicies *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_policies__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__SchedulePolicies *
        temporal__api__schedule__v1__schedule_policies__unpack
@@ -268,40 +103,11 @@ Temporal__Api__Schedule__V1__SchedulePolicies *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__schedule_policies__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__schedule_policies__free_unpacked
-                     (Temporal__Api__Schedule__V1__SchedulePolicies *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_policies__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__schedule_action__init
                      (Temporal__Api__Schedule__V1__ScheduleAction         *message)
 {
   static const Temporal__Api__Schedule__V1__ScheduleAction init_value = TEMPORAL__API__SCHEDULE__V1__SCHEDULE_ACTION__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__schedule_action__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleAction *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_action__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__schedule_action__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleAction *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_action__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__schedule_action__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleAction *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_action__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__ScheduleAction *
        temporal__api__schedule__v1__schedule_action__unpack
@@ -313,40 +119,11 @@ Temporal__Api__Schedule__V1__ScheduleAction *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__schedule_action__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__schedule_action__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleAction *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_action__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__schedule_action_result__init
                      (Temporal__Api__Schedule__V1__ScheduleActionResult         *message)
 {
   static const Temporal__Api__Schedule__V1__ScheduleActionResult init_value = TEMPORAL__API__SCHEDULE__V1__SCHEDULE_ACTION_RESULT__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__schedule_action_result__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleActionResult *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_action_result__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__schedule_action_result__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleActionResult *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_action_result__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__schedule_action_result__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleActionResult *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_action_result__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__ScheduleActionResult *
        temporal__api__schedule__v1__schedule_action_result__unpack
@@ -358,40 +135,11 @@ Temporal__Api__Schedule__V1__ScheduleActionResult *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__schedule_action_result__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__schedule_action_result__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleActionResult *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_action_result__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__schedule_state__init
                      (Temporal__Api__Schedule__V1__ScheduleState         *message)
 {
   static const Temporal__Api__Schedule__V1__ScheduleState init_value = TEMPORAL__API__SCHEDULE__V1__SCHEDULE_STATE__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__schedule_state__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleState *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_state__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__schedule_state__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleState *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_state__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__schedule_state__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleState *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_state__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__ScheduleState *
        temporal__api__schedule__v1__schedule_state__unpack
@@ -403,40 +151,11 @@ Temporal__Api__Schedule__V1__ScheduleState *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__schedule_state__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__schedule_state__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleState *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_state__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__trigger_immediately_request__init
                      (Temporal__Api__Schedule__V1__TriggerImmediatelyRequest         *message)
 {
   static const Temporal__Api__Schedule__V1__TriggerImmediatelyRequest init_value = TEMPORAL__API__SCHEDULE__V1__TRIGGER_IMMEDIATELY_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__trigger_immediately_request__get_packed_size
-                     (const Temporal__Api__Schedule__V1__TriggerImmediatelyRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__trigger_immediately_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__trigger_immediately_request__pack
-                     (const Temporal__Api__Schedule__V1__TriggerImmediatelyRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__trigger_immediately_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__trigger_immediately_request__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__TriggerImmediatelyRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__trigger_immediately_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__TriggerImmediatelyRequest *
        temporal__api__schedule__v1__trigger_immediately_request__unpack
@@ -448,40 +167,11 @@ Temporal__Api__Schedule__V1__TriggerImmediatelyRequest *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__trigger_immediately_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__trigger_immediately_request__free_unpacked
-                     (Temporal__Api__Schedule__V1__TriggerImmediatelyRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__trigger_immediately_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__backfill_request__init
                      (Temporal__Api__Schedule__V1__BackfillRequest         *message)
 {
   static const Temporal__Api__Schedule__V1__BackfillRequest init_value = TEMPORAL__API__SCHEDULE__V1__BACKFILL_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__backfill_request__get_packed_size
-                     (const Temporal__Api__Schedule__V1__BackfillRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__backfill_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__backfill_request__pack
-                     (const Temporal__Api__Schedule__V1__BackfillRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__backfill_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__backfill_request__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__BackfillRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__backfill_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__BackfillRequest *
        temporal__api__schedule__v1__backfill_request__unpack
@@ -493,40 +183,11 @@ Temporal__Api__Schedule__V1__BackfillRequest *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__backfill_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__backfill_request__free_unpacked
-                     (Temporal__Api__Schedule__V1__BackfillRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__backfill_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__schedule_patch__init
                      (Temporal__Api__Schedule__V1__SchedulePatch         *message)
 {
   static const Temporal__Api__Schedule__V1__SchedulePatch init_value = TEMPORAL__API__SCHEDULE__V1__SCHEDULE_PATCH__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__schedule_patch__get_packed_size
-                     (const Temporal__Api__Schedule__V1__SchedulePatch *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_patch__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__schedule_patch__pack
-                     (const Temporal__Api__Schedule__V1__SchedulePatch *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_patch__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__schedule_patch__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__SchedulePatch *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_patch__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__SchedulePatch *
        temporal__api__schedule__v1__schedule_patch__unpack
@@ -538,40 +199,11 @@ Temporal__Api__Schedule__V1__SchedulePatch *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__schedule_patch__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__schedule_patch__free_unpacked
-                     (Temporal__Api__Schedule__V1__SchedulePatch *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_patch__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__schedule_info__init
                      (Temporal__Api__Schedule__V1__ScheduleInfo         *message)
 {
   static const Temporal__Api__Schedule__V1__ScheduleInfo init_value = TEMPORAL__API__SCHEDULE__V1__SCHEDULE_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__schedule_info__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__schedule_info__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__schedule_info__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__ScheduleInfo *
        temporal__api__schedule__v1__schedule_info__unpack
@@ -583,40 +215,11 @@ Temporal__Api__Schedule__V1__ScheduleInfo *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__schedule_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__schedule_info__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__schedule__init
                      (Temporal__Api__Schedule__V1__Schedule         *message)
 {
   static const Temporal__Api__Schedule__V1__Schedule init_value = TEMPORAL__API__SCHEDULE__V1__SCHEDULE__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__schedule__get_packed_size
-                     (const Temporal__Api__Schedule__V1__Schedule *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__schedule__pack
-                     (const Temporal__Api__Schedule__V1__Schedule *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__schedule__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__Schedule *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__Schedule *
        temporal__api__schedule__v1__schedule__unpack
@@ -628,40 +231,11 @@ Temporal__Api__Schedule__V1__Schedule *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__schedule__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__schedule__free_unpacked
-                     (Temporal__Api__Schedule__V1__Schedule *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__schedule_list_info__init
                      (Temporal__Api__Schedule__V1__ScheduleListInfo         *message)
 {
   static const Temporal__Api__Schedule__V1__ScheduleListInfo init_value = TEMPORAL__API__SCHEDULE__V1__SCHEDULE_LIST_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__schedule_list_info__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleListInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_list_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__schedule_list_info__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleListInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_list_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__schedule_list_info__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleListInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_list_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__ScheduleListInfo *
        temporal__api__schedule__v1__schedule_list_info__unpack
@@ -673,40 +247,11 @@ Temporal__Api__Schedule__V1__ScheduleListInfo *
      protobuf_c_message_unpack (&temporal__api__schedule__v1__schedule_list_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__schedule__v1__schedule_list_info__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleListInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_list_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__schedule__v1__schedule_list_entry__init
                      (Temporal__Api__Schedule__V1__ScheduleListEntry         *message)
 {
   static const Temporal__Api__Schedule__V1__ScheduleListEntry init_value = TEMPORAL__API__SCHEDULE__V1__SCHEDULE_LIST_ENTRY__INIT;
   *message = init_value;
-}
-size_t temporal__api__schedule__v1__schedule_list_entry__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleListEntry *message)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_list_entry__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__schedule__v1__schedule_list_entry__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleListEntry *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_list_entry__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__schedule__v1__schedule_list_entry__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleListEntry *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_list_entry__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Schedule__V1__ScheduleListEntry *
        temporal__api__schedule__v1__schedule_list_entry__unpack
@@ -717,15 +262,6 @@ Temporal__Api__Schedule__V1__ScheduleListEntry *
   return (Temporal__Api__Schedule__V1__ScheduleListEntry *)
      protobuf_c_message_unpack (&temporal__api__schedule__v1__schedule_list_entry__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__schedule__v1__schedule_list_entry__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleListEntry *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__schedule__v1__schedule_list_entry__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__schedule__v1__calendar_spec__field_descriptors[8] =
 {

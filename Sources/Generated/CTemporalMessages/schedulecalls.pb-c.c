@@ -13,26 +13,6 @@ void   temporal__api__workflowservice__v1__create_schedule_request__init
   static const Temporal__Api__Workflowservice__V1__CreateScheduleRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__CREATE_SCHEDULE_REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__create_schedule_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CreateScheduleRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_schedule_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__create_schedule_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CreateScheduleRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_schedule_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__create_schedule_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CreateScheduleRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_schedule_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__CreateScheduleRequest *
        temporal__api__workflowservice__v1__create_schedule_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Workflowservice__V1__CreateScheduleRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__create_schedule_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__create_schedule_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CreateScheduleRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_schedule_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__create_schedule_response__init
                      (Temporal__Api__Workflowservice__V1__CreateScheduleResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__CreateScheduleResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__CREATE_SCHEDULE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__create_schedule_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CreateScheduleResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_schedule_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__create_schedule_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CreateScheduleResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_schedule_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__create_schedule_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CreateScheduleResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_schedule_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__CreateScheduleResponse *
        temporal__api__workflowservice__v1__create_schedule_response__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Workflowservice__V1__CreateScheduleResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__create_schedule_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__create_schedule_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CreateScheduleResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__create_schedule_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_schedule_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeScheduleRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_SCHEDULE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_schedule_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_schedule_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_schedule_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_schedule_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_schedule_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_schedule_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *
        temporal__api__workflowservice__v1__describe_schedule_request__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_schedule_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_schedule_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_schedule_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_schedule_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeScheduleResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeScheduleResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_SCHEDULE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_schedule_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeScheduleResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_schedule_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_schedule_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeScheduleResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_schedule_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_schedule_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeScheduleResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_schedule_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeScheduleResponse *
        temporal__api__workflowservice__v1__describe_schedule_response__unpack
@@ -178,40 +71,11 @@ Temporal__Api__Workflowservice__V1__DescribeScheduleResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_schedule_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_schedule_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeScheduleResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_schedule_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_schedule_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateScheduleRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_SCHEDULE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_schedule_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_schedule_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_schedule_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_schedule_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_schedule_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_schedule_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *
        temporal__api__workflowservice__v1__update_schedule_request__unpack
@@ -223,40 +87,11 @@ Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_schedule_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_schedule_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_schedule_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_schedule_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateScheduleResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateScheduleResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_SCHEDULE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_schedule_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateScheduleResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_schedule_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_schedule_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateScheduleResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_schedule_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_schedule_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateScheduleResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_schedule_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateScheduleResponse *
        temporal__api__workflowservice__v1__update_schedule_response__unpack
@@ -268,40 +103,11 @@ Temporal__Api__Workflowservice__V1__UpdateScheduleResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_schedule_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_schedule_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateScheduleResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_schedule_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__patch_schedule_request__init
                      (Temporal__Api__Workflowservice__V1__PatchScheduleRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PatchScheduleRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__PATCH_SCHEDULE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__patch_schedule_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PatchScheduleRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__patch_schedule_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__patch_schedule_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PatchScheduleRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__patch_schedule_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__patch_schedule_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PatchScheduleRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__patch_schedule_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PatchScheduleRequest *
        temporal__api__workflowservice__v1__patch_schedule_request__unpack
@@ -313,40 +119,11 @@ Temporal__Api__Workflowservice__V1__PatchScheduleRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__patch_schedule_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__patch_schedule_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PatchScheduleRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__patch_schedule_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__patch_schedule_response__init
                      (Temporal__Api__Workflowservice__V1__PatchScheduleResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PatchScheduleResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__PATCH_SCHEDULE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__patch_schedule_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PatchScheduleResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__patch_schedule_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__patch_schedule_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PatchScheduleResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__patch_schedule_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__patch_schedule_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PatchScheduleResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__patch_schedule_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PatchScheduleResponse *
        temporal__api__workflowservice__v1__patch_schedule_response__unpack
@@ -358,40 +135,11 @@ Temporal__Api__Workflowservice__V1__PatchScheduleResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__patch_schedule_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__patch_schedule_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PatchScheduleResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__patch_schedule_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_schedule_matching_times_request__init
                      (Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_SCHEDULE_MATCHING_TIMES_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_schedule_matching_times_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedule_matching_times_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_schedule_matching_times_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedule_matching_times_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_schedule_matching_times_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedule_matching_times_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *
        temporal__api__workflowservice__v1__list_schedule_matching_times_request__unpack
@@ -403,40 +151,11 @@ Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_schedule_matching_times_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_schedule_matching_times_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedule_matching_times_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_schedule_matching_times_response__init
                      (Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_SCHEDULE_MATCHING_TIMES_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_schedule_matching_times_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedule_matching_times_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_schedule_matching_times_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedule_matching_times_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_schedule_matching_times_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedule_matching_times_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse *
        temporal__api__workflowservice__v1__list_schedule_matching_times_response__unpack
@@ -448,40 +167,11 @@ Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_schedule_matching_times_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_schedule_matching_times_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedule_matching_times_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__delete_schedule_request__init
                      (Temporal__Api__Workflowservice__V1__DeleteScheduleRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_SCHEDULE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__delete_schedule_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_schedule_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__delete_schedule_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_schedule_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__delete_schedule_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_schedule_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *
        temporal__api__workflowservice__v1__delete_schedule_request__unpack
@@ -493,40 +183,11 @@ Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_schedule_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__delete_schedule_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_schedule_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__delete_schedule_response__init
                      (Temporal__Api__Workflowservice__V1__DeleteScheduleResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeleteScheduleResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_SCHEDULE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__delete_schedule_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteScheduleResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_schedule_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__delete_schedule_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteScheduleResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_schedule_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__delete_schedule_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteScheduleResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_schedule_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeleteScheduleResponse *
        temporal__api__workflowservice__v1__delete_schedule_response__unpack
@@ -538,40 +199,11 @@ Temporal__Api__Workflowservice__V1__DeleteScheduleResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_schedule_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__delete_schedule_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteScheduleResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_schedule_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_schedules_request__init
                      (Temporal__Api__Workflowservice__V1__ListSchedulesRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListSchedulesRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_SCHEDULES_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_schedules_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListSchedulesRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedules_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_schedules_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListSchedulesRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedules_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_schedules_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListSchedulesRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedules_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListSchedulesRequest *
        temporal__api__workflowservice__v1__list_schedules_request__unpack
@@ -583,40 +215,11 @@ Temporal__Api__Workflowservice__V1__ListSchedulesRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_schedules_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_schedules_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListSchedulesRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedules_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_schedules_response__init
                      (Temporal__Api__Workflowservice__V1__ListSchedulesResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListSchedulesResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_SCHEDULES_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_schedules_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListSchedulesResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedules_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_schedules_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListSchedulesResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedules_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_schedules_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListSchedulesResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedules_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListSchedulesResponse *
        temporal__api__workflowservice__v1__list_schedules_response__unpack
@@ -628,40 +231,11 @@ Temporal__Api__Workflowservice__V1__ListSchedulesResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_schedules_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_schedules_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListSchedulesResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_schedules_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__count_schedules_request__init
                      (Temporal__Api__Workflowservice__V1__CountSchedulesRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__CountSchedulesRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__COUNT_SCHEDULES_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__count_schedules_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountSchedulesRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_schedules_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__count_schedules_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CountSchedulesRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_schedules_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__count_schedules_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountSchedulesRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_schedules_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__CountSchedulesRequest *
        temporal__api__workflowservice__v1__count_schedules_request__unpack
@@ -673,40 +247,11 @@ Temporal__Api__Workflowservice__V1__CountSchedulesRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__count_schedules_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__count_schedules_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountSchedulesRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_schedules_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__count_schedules_response__init
                      (Temporal__Api__Workflowservice__V1__CountSchedulesResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__CountSchedulesResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__COUNT_SCHEDULES_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__count_schedules_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountSchedulesResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_schedules_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__count_schedules_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CountSchedulesResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_schedules_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__count_schedules_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountSchedulesResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_schedules_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__CountSchedulesResponse *
        temporal__api__workflowservice__v1__count_schedules_response__unpack
@@ -717,15 +262,6 @@ Temporal__Api__Workflowservice__V1__CountSchedulesResponse *
   return (Temporal__Api__Workflowservice__V1__CountSchedulesResponse *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__count_schedules_response__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__count_schedules_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountSchedulesResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_schedules_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__create_schedule_request__field_descriptors[7] =
 {

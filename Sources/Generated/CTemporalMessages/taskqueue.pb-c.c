@@ -13,26 +13,6 @@ void   temporal__api__taskqueue__v1__task_queue__init
   static const Temporal__Api__Taskqueue__V1__TaskQueue init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE__INIT;
   *message = init_value;
 }
-size_t temporal__api__taskqueue__v1__task_queue__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueue *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__task_queue__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueue *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__task_queue__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueue *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Taskqueue__V1__TaskQueue *
        temporal__api__taskqueue__v1__task_queue__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Taskqueue__V1__TaskQueue *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__task_queue__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueue *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__task_queue_metadata__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueMetadata         *message)
 {
   static const Temporal__Api__Taskqueue__V1__TaskQueueMetadata init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_METADATA__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__task_queue_metadata__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueMetadata *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_metadata__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__task_queue_metadata__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueMetadata *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_metadata__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__task_queue_metadata__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueMetadata *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_metadata__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__TaskQueueMetadata *
        temporal__api__taskqueue__v1__task_queue_metadata__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Taskqueue__V1__TaskQueueMetadata *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_metadata__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__task_queue_metadata__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueMetadata *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_metadata__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__sticky_execution_attributes__init
                      (Temporal__Api__Taskqueue__V1__StickyExecutionAttributes         *message)
 {
   static const Temporal__Api__Taskqueue__V1__StickyExecutionAttributes init_value = TEMPORAL__API__TASKQUEUE__V1__STICKY_EXECUTION_ATTRIBUTES__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__sticky_execution_attributes__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__StickyExecutionAttributes *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__sticky_execution_attributes__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__sticky_execution_attributes__pack
-                     (const Temporal__Api__Taskqueue__V1__StickyExecutionAttributes *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__sticky_execution_attributes__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__sticky_execution_attributes__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__StickyExecutionAttributes *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__sticky_execution_attributes__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__StickyExecutionAttributes *
        temporal__api__taskqueue__v1__sticky_execution_attributes__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Taskqueue__V1__StickyExecutionAttributes *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__sticky_execution_attributes__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__sticky_execution_attributes__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__StickyExecutionAttributes *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__sticky_execution_attributes__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__poller_info__init
                      (Temporal__Api__Taskqueue__V1__PollerInfo         *message)
 {
   static const Temporal__Api__Taskqueue__V1__PollerInfo init_value = TEMPORAL__API__TASKQUEUE__V1__POLLER_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__poller_info__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__PollerInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__poller_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__poller_info__pack
-                     (const Temporal__Api__Taskqueue__V1__PollerInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__poller_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__poller_info__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__PollerInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__poller_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__PollerInfo *
        temporal__api__taskqueue__v1__poller_info__unpack
@@ -178,40 +71,11 @@ Temporal__Api__Taskqueue__V1__PollerInfo *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__poller_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__poller_info__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__PollerInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__poller_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__poller_scaling_decision__init
                      (Temporal__Api__Taskqueue__V1__PollerScalingDecision         *message)
 {
   static const Temporal__Api__Taskqueue__V1__PollerScalingDecision init_value = TEMPORAL__API__TASKQUEUE__V1__POLLER_SCALING_DECISION__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__poller_scaling_decision__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__PollerScalingDecision *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__poller_scaling_decision__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__poller_scaling_decision__pack
-                     (const Temporal__Api__Taskqueue__V1__PollerScalingDecision *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__poller_scaling_decision__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__poller_scaling_decision__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__PollerScalingDecision *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__poller_scaling_decision__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__PollerScalingDecision *
        temporal__api__taskqueue__v1__poller_scaling_decision__unpack
@@ -223,40 +87,11 @@ Temporal__Api__Taskqueue__V1__PollerScalingDecision *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__poller_scaling_decision__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__poller_scaling_decision__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__PollerScalingDecision *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__poller_scaling_decision__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__task_queue_stats__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueStats         *message)
 {
   static const Temporal__Api__Taskqueue__V1__TaskQueueStats init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_STATS__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__task_queue_stats__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueStats *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_stats__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__task_queue_stats__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueStats *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_stats__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__task_queue_stats__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueStats *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_stats__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__TaskQueueStats *
        temporal__api__taskqueue__v1__task_queue_stats__unpack
@@ -268,40 +103,11 @@ Temporal__Api__Taskqueue__V1__TaskQueueStats *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_stats__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__task_queue_stats__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueStats *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_stats__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__task_queue_version_selection__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection         *message)
 {
   static const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_VERSION_SELECTION__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__task_queue_version_selection__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_selection__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__task_queue_version_selection__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_selection__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__task_queue_version_selection__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_selection__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *
        temporal__api__taskqueue__v1__task_queue_version_selection__unpack
@@ -312,15 +118,6 @@ Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *
   return (Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *)
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_version_selection__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__taskqueue__v1__task_queue_version_selection__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_selection__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry         *message)
@@ -334,26 +131,6 @@ void   temporal__api__taskqueue__v1__task_queue_version_info__init
   static const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_VERSION_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__taskqueue__v1__task_queue_version_info__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__task_queue_version_info__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__task_queue_version_info__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *
        temporal__api__taskqueue__v1__task_queue_version_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -364,40 +141,11 @@ Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_version_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__task_queue_version_info__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__task_queue_type_info__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo         *message)
 {
   static const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_TYPE_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__task_queue_type_info__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_type_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__task_queue_type_info__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_type_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__task_queue_type_info__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_type_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *
        temporal__api__taskqueue__v1__task_queue_type_info__unpack
@@ -409,40 +157,11 @@ Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_type_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__task_queue_type_info__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_type_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__task_queue_status__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueStatus         *message)
 {
   static const Temporal__Api__Taskqueue__V1__TaskQueueStatus init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_STATUS__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__task_queue_status__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueStatus *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_status__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__task_queue_status__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueStatus *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_status__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__task_queue_status__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueStatus *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_status__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__TaskQueueStatus *
        temporal__api__taskqueue__v1__task_queue_status__unpack
@@ -454,40 +173,11 @@ Temporal__Api__Taskqueue__V1__TaskQueueStatus *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_status__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__task_queue_status__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueStatus *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_status__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__task_id_block__init
                      (Temporal__Api__Taskqueue__V1__TaskIdBlock         *message)
 {
   static const Temporal__Api__Taskqueue__V1__TaskIdBlock init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_ID_BLOCK__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__task_id_block__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskIdBlock *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_id_block__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__task_id_block__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskIdBlock *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_id_block__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__task_id_block__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskIdBlock *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_id_block__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__TaskIdBlock *
        temporal__api__taskqueue__v1__task_id_block__unpack
@@ -499,40 +189,11 @@ Temporal__Api__Taskqueue__V1__TaskIdBlock *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_id_block__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__task_id_block__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskIdBlock *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_id_block__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__task_queue_versioning_info__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo         *message)
 {
   static const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_VERSIONING_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__task_queue_versioning_info__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__task_queue_versioning_info__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__task_queue_versioning_info__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *
        temporal__api__taskqueue__v1__task_queue_versioning_info__unpack
@@ -544,40 +205,11 @@ Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__task_queue_versioning_info__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__task_queue_partition_metadata__init
                      (Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata         *message)
 {
   static const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_PARTITION_METADATA__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__task_queue_partition_metadata__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__task_queue_partition_metadata__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__task_queue_partition_metadata__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *
        temporal__api__taskqueue__v1__task_queue_partition_metadata__unpack
@@ -588,15 +220,6 @@ Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *
   return (Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *)
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__taskqueue__v1__task_queue_partition_metadata__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry         *message)
@@ -610,26 +233,6 @@ void   temporal__api__taskqueue__v1__task_queue_config__init
   static const Temporal__Api__Taskqueue__V1__TaskQueueConfig init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_CONFIG__INIT;
   *message = init_value;
 }
-size_t temporal__api__taskqueue__v1__task_queue_config__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueConfig *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_config__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__task_queue_config__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueConfig *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_config__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__task_queue_config__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueConfig *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_config__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Taskqueue__V1__TaskQueueConfig *
        temporal__api__taskqueue__v1__task_queue_config__unpack
                      (ProtobufCAllocator  *allocator,
@@ -640,40 +243,11 @@ Temporal__Api__Taskqueue__V1__TaskQueueConfig *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_config__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__task_queue_config__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueConfig *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_config__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__rate_limit_config__init
                      (Temporal__Api__Taskqueue__V1__RateLimitConfig         *message)
 {
   static const Temporal__Api__Taskqueue__V1__RateLimitConfig init_value = TEMPORAL__API__TASKQUEUE__V1__RATE_LIMIT_CONFIG__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__rate_limit_config__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__RateLimitConfig *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit_config__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__rate_limit_config__pack
-                     (const Temporal__Api__Taskqueue__V1__RateLimitConfig *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit_config__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__rate_limit_config__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__RateLimitConfig *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit_config__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__RateLimitConfig *
        temporal__api__taskqueue__v1__rate_limit_config__unpack
@@ -685,40 +259,11 @@ Temporal__Api__Taskqueue__V1__RateLimitConfig *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__rate_limit_config__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__rate_limit_config__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__RateLimitConfig *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit_config__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__rate_limit__init
                      (Temporal__Api__Taskqueue__V1__RateLimit         *message)
 {
   static const Temporal__Api__Taskqueue__V1__RateLimit init_value = TEMPORAL__API__TASKQUEUE__V1__RATE_LIMIT__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__rate_limit__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__RateLimit *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__rate_limit__pack
-                     (const Temporal__Api__Taskqueue__V1__RateLimit *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__rate_limit__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__RateLimit *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__RateLimit *
        temporal__api__taskqueue__v1__rate_limit__unpack
@@ -730,40 +275,11 @@ Temporal__Api__Taskqueue__V1__RateLimit *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__rate_limit__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__rate_limit__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__RateLimit *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__concurrency_limit_config__init
                      (Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig         *message)
 {
   static const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig init_value = TEMPORAL__API__TASKQUEUE__V1__CONCURRENCY_LIMIT_CONFIG__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__concurrency_limit_config__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit_config__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__concurrency_limit_config__pack
-                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit_config__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__concurrency_limit_config__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit_config__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *
        temporal__api__taskqueue__v1__concurrency_limit_config__unpack
@@ -775,40 +291,11 @@ Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__concurrency_limit_config__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__concurrency_limit_config__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit_config__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__concurrency_limit__init
                      (Temporal__Api__Taskqueue__V1__ConcurrencyLimit         *message)
 {
   static const Temporal__Api__Taskqueue__V1__ConcurrencyLimit init_value = TEMPORAL__API__TASKQUEUE__V1__CONCURRENCY_LIMIT__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__concurrency_limit__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimit *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__concurrency_limit__pack
-                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimit *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__concurrency_limit__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimit *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__ConcurrencyLimit *
        temporal__api__taskqueue__v1__concurrency_limit__unpack
@@ -820,40 +307,11 @@ Temporal__Api__Taskqueue__V1__ConcurrencyLimit *
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__concurrency_limit__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__taskqueue__v1__concurrency_limit__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__ConcurrencyLimit *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__taskqueue__v1__config_metadata__init
                      (Temporal__Api__Taskqueue__V1__ConfigMetadata         *message)
 {
   static const Temporal__Api__Taskqueue__V1__ConfigMetadata init_value = TEMPORAL__API__TASKQUEUE__V1__CONFIG_METADATA__INIT;
   *message = init_value;
-}
-size_t temporal__api__taskqueue__v1__config_metadata__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__ConfigMetadata *message)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__config_metadata__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__taskqueue__v1__config_metadata__pack
-                     (const Temporal__Api__Taskqueue__V1__ConfigMetadata *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__config_metadata__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__taskqueue__v1__config_metadata__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__ConfigMetadata *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__config_metadata__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Taskqueue__V1__ConfigMetadata *
        temporal__api__taskqueue__v1__config_metadata__unpack
@@ -864,15 +322,6 @@ Temporal__Api__Taskqueue__V1__ConfigMetadata *
   return (Temporal__Api__Taskqueue__V1__ConfigMetadata *)
      protobuf_c_message_unpack (&temporal__api__taskqueue__v1__config_metadata__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__taskqueue__v1__config_metadata__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__ConfigMetadata *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__taskqueue__v1__config_metadata__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue__field_descriptors[3] =
 {

@@ -13,26 +13,6 @@ void   temporal__api__update__v1__meta__init
   static const Temporal__Api__Update__V1__Meta init_value = TEMPORAL__API__UPDATE__V1__META__INIT;
   *message = init_value;
 }
-size_t temporal__api__update__v1__meta__get_packed_size
-                     (const Temporal__Api__Update__V1__Meta *message)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__meta__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__update__v1__meta__pack
-                     (const Temporal__Api__Update__V1__Meta *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__meta__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__update__v1__meta__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Meta *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__meta__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Update__V1__Meta *
        temporal__api__update__v1__meta__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Update__V1__Meta *
      protobuf_c_message_unpack (&temporal__api__update__v1__meta__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__update__v1__meta__free_unpacked
-                     (Temporal__Api__Update__V1__Meta *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__update__v1__meta__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__update__v1__request__init
                      (Temporal__Api__Update__V1__Request         *message)
 {
   static const Temporal__Api__Update__V1__Request init_value = TEMPORAL__API__UPDATE__V1__REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__update__v1__request__get_packed_size
-                     (const Temporal__Api__Update__V1__Request *message)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__update__v1__request__pack
-                     (const Temporal__Api__Update__V1__Request *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__update__v1__request__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Request *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Update__V1__Request *
        temporal__api__update__v1__request__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Update__V1__Request *
      protobuf_c_message_unpack (&temporal__api__update__v1__request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__update__v1__request__free_unpacked
-                     (Temporal__Api__Update__V1__Request *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__update__v1__request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__update__v1__input__init
                      (Temporal__Api__Update__V1__Input         *message)
 {
   static const Temporal__Api__Update__V1__Input init_value = TEMPORAL__API__UPDATE__V1__INPUT__INIT;
   *message = init_value;
-}
-size_t temporal__api__update__v1__input__get_packed_size
-                     (const Temporal__Api__Update__V1__Input *message)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__input__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__update__v1__input__pack
-                     (const Temporal__Api__Update__V1__Input *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__input__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__update__v1__input__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Input *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__input__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Update__V1__Input *
        temporal__api__update__v1__input__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Update__V1__Input *
      protobuf_c_message_unpack (&temporal__api__update__v1__input__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__update__v1__input__free_unpacked
-                     (Temporal__Api__Update__V1__Input *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__update__v1__input__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__update__v1__acceptance__init
                      (Temporal__Api__Update__V1__Acceptance         *message)
 {
   static const Temporal__Api__Update__V1__Acceptance init_value = TEMPORAL__API__UPDATE__V1__ACCEPTANCE__INIT;
   *message = init_value;
-}
-size_t temporal__api__update__v1__acceptance__get_packed_size
-                     (const Temporal__Api__Update__V1__Acceptance *message)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__acceptance__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__update__v1__acceptance__pack
-                     (const Temporal__Api__Update__V1__Acceptance *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__acceptance__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__update__v1__acceptance__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Acceptance *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__acceptance__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Update__V1__Acceptance *
        temporal__api__update__v1__acceptance__unpack
@@ -178,40 +71,11 @@ Temporal__Api__Update__V1__Acceptance *
      protobuf_c_message_unpack (&temporal__api__update__v1__acceptance__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__update__v1__acceptance__free_unpacked
-                     (Temporal__Api__Update__V1__Acceptance *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__update__v1__acceptance__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__update__v1__rejection__init
                      (Temporal__Api__Update__V1__Rejection         *message)
 {
   static const Temporal__Api__Update__V1__Rejection init_value = TEMPORAL__API__UPDATE__V1__REJECTION__INIT;
   *message = init_value;
-}
-size_t temporal__api__update__v1__rejection__get_packed_size
-                     (const Temporal__Api__Update__V1__Rejection *message)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__rejection__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__update__v1__rejection__pack
-                     (const Temporal__Api__Update__V1__Rejection *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__rejection__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__update__v1__rejection__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Rejection *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__rejection__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Update__V1__Rejection *
        temporal__api__update__v1__rejection__unpack
@@ -223,40 +87,11 @@ Temporal__Api__Update__V1__Rejection *
      protobuf_c_message_unpack (&temporal__api__update__v1__rejection__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__update__v1__rejection__free_unpacked
-                     (Temporal__Api__Update__V1__Rejection *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__update__v1__rejection__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__update__v1__response__init
                      (Temporal__Api__Update__V1__Response         *message)
 {
   static const Temporal__Api__Update__V1__Response init_value = TEMPORAL__API__UPDATE__V1__RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__update__v1__response__get_packed_size
-                     (const Temporal__Api__Update__V1__Response *message)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__update__v1__response__pack
-                     (const Temporal__Api__Update__V1__Response *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__update__v1__response__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Response *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Update__V1__Response *
        temporal__api__update__v1__response__unpack
@@ -268,40 +103,11 @@ Temporal__Api__Update__V1__Response *
      protobuf_c_message_unpack (&temporal__api__update__v1__response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__update__v1__response__free_unpacked
-                     (Temporal__Api__Update__V1__Response *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__update__v1__response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__update__v1__outcome__init
                      (Temporal__Api__Update__V1__Outcome         *message)
 {
   static const Temporal__Api__Update__V1__Outcome init_value = TEMPORAL__API__UPDATE__V1__OUTCOME__INIT;
   *message = init_value;
-}
-size_t temporal__api__update__v1__outcome__get_packed_size
-                     (const Temporal__Api__Update__V1__Outcome *message)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__outcome__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__update__v1__outcome__pack
-                     (const Temporal__Api__Update__V1__Outcome *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__outcome__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__update__v1__outcome__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Outcome *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__outcome__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Update__V1__Outcome *
        temporal__api__update__v1__outcome__unpack
@@ -313,40 +119,11 @@ Temporal__Api__Update__V1__Outcome *
      protobuf_c_message_unpack (&temporal__api__update__v1__outcome__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__update__v1__outcome__free_unpacked
-                     (Temporal__Api__Update__V1__Outcome *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__update__v1__outcome__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__update__v1__update_ref__init
                      (Temporal__Api__Update__V1__UpdateRef         *message)
 {
   static const Temporal__Api__Update__V1__UpdateRef init_value = TEMPORAL__API__UPDATE__V1__UPDATE_REF__INIT;
   *message = init_value;
-}
-size_t temporal__api__update__v1__update_ref__get_packed_size
-                     (const Temporal__Api__Update__V1__UpdateRef *message)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__update_ref__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__update__v1__update_ref__pack
-                     (const Temporal__Api__Update__V1__UpdateRef *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__update_ref__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__update__v1__update_ref__pack_to_buffer
-                     (const Temporal__Api__Update__V1__UpdateRef *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__update_ref__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Update__V1__UpdateRef *
        temporal__api__update__v1__update_ref__unpack
@@ -358,40 +135,11 @@ Temporal__Api__Update__V1__UpdateRef *
      protobuf_c_message_unpack (&temporal__api__update__v1__update_ref__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__update__v1__update_ref__free_unpacked
-                     (Temporal__Api__Update__V1__UpdateRef *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__update__v1__update_ref__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__update__v1__wait_policy__init
                      (Temporal__Api__Update__V1__WaitPolicy         *message)
 {
   static const Temporal__Api__Update__V1__WaitPolicy init_value = TEMPORAL__API__UPDATE__V1__WAIT_POLICY__INIT;
   *message = init_value;
-}
-size_t temporal__api__update__v1__wait_policy__get_packed_size
-                     (const Temporal__Api__Update__V1__WaitPolicy *message)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__wait_policy__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__update__v1__wait_policy__pack
-                     (const Temporal__Api__Update__V1__WaitPolicy *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__wait_policy__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__update__v1__wait_policy__pack_to_buffer
-                     (const Temporal__Api__Update__V1__WaitPolicy *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__update__v1__wait_policy__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Update__V1__WaitPolicy *
        temporal__api__update__v1__wait_policy__unpack
@@ -402,15 +150,6 @@ Temporal__Api__Update__V1__WaitPolicy *
   return (Temporal__Api__Update__V1__WaitPolicy *)
      protobuf_c_message_unpack (&temporal__api__update__v1__wait_policy__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__update__v1__wait_policy__free_unpacked
-                     (Temporal__Api__Update__V1__WaitPolicy *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__update__v1__wait_policy__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__update__v1__meta__field_descriptors[2] =
 {

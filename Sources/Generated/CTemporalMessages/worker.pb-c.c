@@ -13,26 +13,6 @@ void   temporal__api__worker__v1__worker_host_info__init
   static const Temporal__Api__Worker__V1__WorkerHostInfo init_value = TEMPORAL__API__WORKER__V1__WORKER_HOST_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__worker__v1__worker_host_info__get_packed_size
-                     (const Temporal__Api__Worker__V1__WorkerHostInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_host_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__worker__v1__worker_host_info__pack
-                     (const Temporal__Api__Worker__V1__WorkerHostInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_host_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__worker__v1__worker_host_info__pack_to_buffer
-                     (const Temporal__Api__Worker__V1__WorkerHostInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_host_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Worker__V1__WorkerHostInfo *
        temporal__api__worker__v1__worker_host_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -43,40 +23,11 @@ Temporal__Api__Worker__V1__WorkerHostInfo *
      protobuf_c_message_unpack (&temporal__api__worker__v1__worker_host_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__worker__v1__worker_host_info__free_unpacked
-                     (Temporal__Api__Worker__V1__WorkerHostInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_host_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__worker__v1__worker_slots_info__init
                      (Temporal__Api__Worker__V1__WorkerSlotsInfo         *message)
 {
   static const Temporal__Api__Worker__V1__WorkerSlotsInfo init_value = TEMPORAL__API__WORKER__V1__WORKER_SLOTS_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__worker__v1__worker_slots_info__get_packed_size
-                     (const Temporal__Api__Worker__V1__WorkerSlotsInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_slots_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__worker__v1__worker_slots_info__pack
-                     (const Temporal__Api__Worker__V1__WorkerSlotsInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_slots_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__worker__v1__worker_slots_info__pack_to_buffer
-                     (const Temporal__Api__Worker__V1__WorkerSlotsInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_slots_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Worker__V1__WorkerSlotsInfo *
        temporal__api__worker__v1__worker_slots_info__unpack
@@ -88,40 +39,11 @@ Temporal__Api__Worker__V1__WorkerSlotsInfo *
      protobuf_c_message_unpack (&temporal__api__worker__v1__worker_slots_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__worker__v1__worker_slots_info__free_unpacked
-                     (Temporal__Api__Worker__V1__WorkerSlotsInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_slots_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__worker__v1__worker_heartbeat__init
                      (Temporal__Api__Worker__V1__WorkerHeartbeat         *message)
 {
   static const Temporal__Api__Worker__V1__WorkerHeartbeat init_value = TEMPORAL__API__WORKER__V1__WORKER_HEARTBEAT__INIT;
   *message = init_value;
-}
-size_t temporal__api__worker__v1__worker_heartbeat__get_packed_size
-                     (const Temporal__Api__Worker__V1__WorkerHeartbeat *message)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_heartbeat__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__worker__v1__worker_heartbeat__pack
-                     (const Temporal__Api__Worker__V1__WorkerHeartbeat *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_heartbeat__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__worker__v1__worker_heartbeat__pack_to_buffer
-                     (const Temporal__Api__Worker__V1__WorkerHeartbeat *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_heartbeat__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Worker__V1__WorkerHeartbeat *
        temporal__api__worker__v1__worker_heartbeat__unpack
@@ -133,40 +55,11 @@ Temporal__Api__Worker__V1__WorkerHeartbeat *
      protobuf_c_message_unpack (&temporal__api__worker__v1__worker_heartbeat__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__worker__v1__worker_heartbeat__free_unpacked
-                     (Temporal__Api__Worker__V1__WorkerHeartbeat *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_heartbeat__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__worker__v1__worker_info__init
                      (Temporal__Api__Worker__V1__WorkerInfo         *message)
 {
   static const Temporal__Api__Worker__V1__WorkerInfo init_value = TEMPORAL__API__WORKER__V1__WORKER_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__worker__v1__worker_info__get_packed_size
-                     (const Temporal__Api__Worker__V1__WorkerInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__worker__v1__worker_info__pack
-                     (const Temporal__Api__Worker__V1__WorkerInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__worker__v1__worker_info__pack_to_buffer
-                     (const Temporal__Api__Worker__V1__WorkerInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Worker__V1__WorkerInfo *
        temporal__api__worker__v1__worker_info__unpack
@@ -178,40 +71,11 @@ Temporal__Api__Worker__V1__WorkerInfo *
      protobuf_c_message_unpack (&temporal__api__worker__v1__worker_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__worker__v1__worker_info__free_unpacked
-                     (Temporal__Api__Worker__V1__WorkerInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__worker__v1__worker_list_info__init
                      (Temporal__Api__Worker__V1__WorkerListInfo         *message)
 {
   static const Temporal__Api__Worker__V1__WorkerListInfo init_value = TEMPORAL__API__WORKER__V1__WORKER_LIST_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__worker__v1__worker_list_info__get_packed_size
-                     (const Temporal__Api__Worker__V1__WorkerListInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_list_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__worker__v1__worker_list_info__pack
-                     (const Temporal__Api__Worker__V1__WorkerListInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_list_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__worker__v1__worker_list_info__pack_to_buffer
-                     (const Temporal__Api__Worker__V1__WorkerListInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_list_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Worker__V1__WorkerListInfo *
        temporal__api__worker__v1__worker_list_info__unpack
@@ -222,15 +86,6 @@ Temporal__Api__Worker__V1__WorkerListInfo *
   return (Temporal__Api__Worker__V1__WorkerListInfo *)
      protobuf_c_message_unpack (&temporal__api__worker__v1__worker_list_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__worker__v1__worker_list_info__free_unpacked
-                     (Temporal__Api__Worker__V1__WorkerListInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__worker__v1__worker_list_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__worker__v1__worker_host_info__field_descriptors[3] =
 {

@@ -13,26 +13,6 @@ void   temporal__api__workflow__v1__workflow_execution_info__init
   static const Temporal__Api__Workflow__V1__WorkflowExecutionInfo init_value = TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflow__v1__workflow_execution_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__workflow_execution_info__pack
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__workflow_execution_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflow__V1__WorkflowExecutionInfo *
        temporal__api__workflow__v1__workflow_execution_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -42,15 +22,6 @@ Temporal__Api__Workflow__V1__WorkflowExecutionInfo *
   return (Temporal__Api__Workflow__V1__WorkflowExecutionInfo *)
      protobuf_c_message_unpack (&temporal__api__workflow__v1__workflow_execution_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflow__v1__workflow_execution_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__WorkflowExecutionInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry         *message)
@@ -64,26 +35,6 @@ void   temporal__api__workflow__v1__workflow_execution_extended_info__init
   static const Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo init_value = TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_EXTENDED_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflow__v1__workflow_execution_extended_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_extended_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__workflow_execution_extended_info__pack
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_extended_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__workflow_execution_extended_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_extended_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo *
        temporal__api__workflow__v1__workflow_execution_extended_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -94,40 +45,11 @@ Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__workflow_execution_extended_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__workflow_execution_extended_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_extended_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__workflow_execution_pause_info__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo         *message)
 {
   static const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo init_value = TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_PAUSE_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__workflow_execution_pause_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_pause_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__workflow_execution_pause_info__pack
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_pause_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__workflow_execution_pause_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_pause_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *
        temporal__api__workflow__v1__workflow_execution_pause_info__unpack
@@ -138,15 +60,6 @@ Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *
   return (Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *)
      protobuf_c_message_unpack (&temporal__api__workflow__v1__workflow_execution_pause_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflow__v1__workflow_execution_pause_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_pause_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflow__v1__versioning_override__pinned_override__init
                      (Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride         *message)
@@ -166,26 +79,6 @@ void   temporal__api__workflow__v1__versioning_override__init
   static const Temporal__Api__Workflow__V1__VersioningOverride init_value = TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflow__v1__versioning_override__get_packed_size
-                     (const Temporal__Api__Workflow__V1__VersioningOverride *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__versioning_override__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__versioning_override__pack
-                     (const Temporal__Api__Workflow__V1__VersioningOverride *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__versioning_override__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__versioning_override__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__VersioningOverride *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__versioning_override__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflow__V1__VersioningOverride *
        temporal__api__workflow__v1__versioning_override__unpack
                      (ProtobufCAllocator  *allocator,
@@ -196,40 +89,11 @@ Temporal__Api__Workflow__V1__VersioningOverride *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__versioning_override__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__versioning_override__free_unpacked
-                     (Temporal__Api__Workflow__V1__VersioningOverride *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__versioning_override__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__workflow_execution_versioning_info__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo         *message)
 {
   static const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo init_value = TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_VERSIONING_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__workflow_execution_versioning_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_versioning_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__workflow_execution_versioning_info__pack
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_versioning_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__workflow_execution_versioning_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_versioning_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *
        temporal__api__workflow__v1__workflow_execution_versioning_info__unpack
@@ -241,40 +105,11 @@ Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__workflow_execution_versioning_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__workflow_execution_versioning_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_versioning_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__deployment_version_transition__init
                      (Temporal__Api__Workflow__V1__DeploymentVersionTransition         *message)
 {
   static const Temporal__Api__Workflow__V1__DeploymentVersionTransition init_value = TEMPORAL__API__WORKFLOW__V1__DEPLOYMENT_VERSION_TRANSITION__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__deployment_version_transition__get_packed_size
-                     (const Temporal__Api__Workflow__V1__DeploymentVersionTransition *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__deployment_version_transition__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__deployment_version_transition__pack
-                     (const Temporal__Api__Workflow__V1__DeploymentVersionTransition *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__deployment_version_transition__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__deployment_version_transition__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__DeploymentVersionTransition *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__deployment_version_transition__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__DeploymentVersionTransition *
        temporal__api__workflow__v1__deployment_version_transition__unpack
@@ -286,40 +121,11 @@ Temporal__Api__Workflow__V1__DeploymentVersionTransition *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__deployment_version_transition__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__deployment_version_transition__free_unpacked
-                     (Temporal__Api__Workflow__V1__DeploymentVersionTransition *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__deployment_version_transition__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__workflow_execution_options__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionOptions         *message)
 {
   static const Temporal__Api__Workflow__V1__WorkflowExecutionOptions init_value = TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_OPTIONS__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__workflow_execution_options__get_packed_size
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionOptions *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_options__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__workflow_execution_options__pack
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionOptions *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_options__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__workflow_execution_options__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionOptions *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_options__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__WorkflowExecutionOptions *
        temporal__api__workflow__v1__workflow_execution_options__unpack
@@ -330,15 +136,6 @@ Temporal__Api__Workflow__V1__WorkflowExecutionOptions *
   return (Temporal__Api__Workflow__V1__WorkflowExecutionOptions *)
      protobuf_c_message_unpack (&temporal__api__workflow__v1__workflow_execution_options__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflow__v1__workflow_execution_options__free_unpacked
-                     (Temporal__Api__Workflow__V1__WorkflowExecutionOptions *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_options__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflow__v1__post_reset_operation__signal_workflow__init
                      (Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow         *message)
@@ -358,26 +155,6 @@ void   temporal__api__workflow__v1__post_reset_operation__init
   static const Temporal__Api__Workflow__V1__PostResetOperation init_value = TEMPORAL__API__WORKFLOW__V1__POST_RESET_OPERATION__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflow__v1__post_reset_operation__get_packed_size
-                     (const Temporal__Api__Workflow__V1__PostResetOperation *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__post_reset_operation__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__post_reset_operation__pack
-                     (const Temporal__Api__Workflow__V1__PostResetOperation *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__post_reset_operation__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__post_reset_operation__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__PostResetOperation *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__post_reset_operation__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflow__V1__PostResetOperation *
        temporal__api__workflow__v1__post_reset_operation__unpack
                      (ProtobufCAllocator  *allocator,
@@ -388,40 +165,11 @@ Temporal__Api__Workflow__V1__PostResetOperation *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__post_reset_operation__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__post_reset_operation__free_unpacked
-                     (Temporal__Api__Workflow__V1__PostResetOperation *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__post_reset_operation__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__workflow_execution_config__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionConfig         *message)
 {
   static const Temporal__Api__Workflow__V1__WorkflowExecutionConfig init_value = TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_CONFIG__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__workflow_execution_config__get_packed_size
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionConfig *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_config__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__workflow_execution_config__pack
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionConfig *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_config__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__workflow_execution_config__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionConfig *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_config__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__WorkflowExecutionConfig *
        temporal__api__workflow__v1__workflow_execution_config__unpack
@@ -433,40 +181,11 @@ Temporal__Api__Workflow__V1__WorkflowExecutionConfig *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__workflow_execution_config__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__workflow_execution_config__free_unpacked
-                     (Temporal__Api__Workflow__V1__WorkflowExecutionConfig *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_config__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__pending_workflow_task_info__init
                      (Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo         *message)
 {
   static const Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo init_value = TEMPORAL__API__WORKFLOW__V1__PENDING_WORKFLOW_TASK_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__pending_workflow_task_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_workflow_task_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__pending_workflow_task_info__pack
-                     (const Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_workflow_task_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__pending_workflow_task_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_workflow_task_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo *
        temporal__api__workflow__v1__pending_workflow_task_info__unpack
@@ -478,40 +197,11 @@ Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__pending_workflow_task_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__pending_workflow_task_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_workflow_task_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__pending_child_execution_info__init
                      (Temporal__Api__Workflow__V1__PendingChildExecutionInfo         *message)
 {
   static const Temporal__Api__Workflow__V1__PendingChildExecutionInfo init_value = TEMPORAL__API__WORKFLOW__V1__PENDING_CHILD_EXECUTION_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__pending_child_execution_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__PendingChildExecutionInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_child_execution_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__pending_child_execution_info__pack
-                     (const Temporal__Api__Workflow__V1__PendingChildExecutionInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_child_execution_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__pending_child_execution_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__PendingChildExecutionInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_child_execution_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__PendingChildExecutionInfo *
        temporal__api__workflow__v1__pending_child_execution_info__unpack
@@ -522,15 +212,6 @@ Temporal__Api__Workflow__V1__PendingChildExecutionInfo *
   return (Temporal__Api__Workflow__V1__PendingChildExecutionInfo *)
      protobuf_c_message_unpack (&temporal__api__workflow__v1__pending_child_execution_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflow__v1__pending_child_execution_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__PendingChildExecutionInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_child_execution_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflow__v1__pending_activity_info__pause_info__manual__init
                      (Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo__Manual         *message)
@@ -550,26 +231,6 @@ void   temporal__api__workflow__v1__pending_activity_info__init
   static const Temporal__Api__Workflow__V1__PendingActivityInfo init_value = TEMPORAL__API__WORKFLOW__V1__PENDING_ACTIVITY_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflow__v1__pending_activity_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__PendingActivityInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_activity_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__pending_activity_info__pack
-                     (const Temporal__Api__Workflow__V1__PendingActivityInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_activity_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__pending_activity_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__PendingActivityInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_activity_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflow__V1__PendingActivityInfo *
        temporal__api__workflow__v1__pending_activity_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -579,15 +240,6 @@ Temporal__Api__Workflow__V1__PendingActivityInfo *
   return (Temporal__Api__Workflow__V1__PendingActivityInfo *)
      protobuf_c_message_unpack (&temporal__api__workflow__v1__pending_activity_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflow__v1__pending_activity_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__PendingActivityInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_activity_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflow__v1__callback_info__workflow_closed__init
                      (Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed         *message)
@@ -613,26 +265,6 @@ void   temporal__api__workflow__v1__callback_info__init
   static const Temporal__Api__Workflow__V1__CallbackInfo init_value = TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflow__v1__callback_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__CallbackInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__callback_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__callback_info__pack
-                     (const Temporal__Api__Workflow__V1__CallbackInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__callback_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__callback_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__CallbackInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__callback_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflow__V1__CallbackInfo *
        temporal__api__workflow__v1__callback_info__unpack
                      (ProtobufCAllocator  *allocator,
@@ -643,40 +275,11 @@ Temporal__Api__Workflow__V1__CallbackInfo *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__callback_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__callback_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__CallbackInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__callback_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__pending_nexus_operation_info__init
                      (Temporal__Api__Workflow__V1__PendingNexusOperationInfo         *message)
 {
   static const Temporal__Api__Workflow__V1__PendingNexusOperationInfo init_value = TEMPORAL__API__WORKFLOW__V1__PENDING_NEXUS_OPERATION_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__pending_nexus_operation_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__PendingNexusOperationInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_nexus_operation_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__pending_nexus_operation_info__pack
-                     (const Temporal__Api__Workflow__V1__PendingNexusOperationInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_nexus_operation_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__pending_nexus_operation_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__PendingNexusOperationInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_nexus_operation_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__PendingNexusOperationInfo *
        temporal__api__workflow__v1__pending_nexus_operation_info__unpack
@@ -688,40 +291,11 @@ Temporal__Api__Workflow__V1__PendingNexusOperationInfo *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__pending_nexus_operation_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__pending_nexus_operation_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__PendingNexusOperationInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_nexus_operation_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__nexus_operation_cancellation_info__init
                      (Temporal__Api__Workflow__V1__NexusOperationCancellationInfo         *message)
 {
   static const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo init_value = TEMPORAL__API__WORKFLOW__V1__NEXUS_OPERATION_CANCELLATION_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__nexus_operation_cancellation_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__nexus_operation_cancellation_info__pack
-                     (const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__nexus_operation_cancellation_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *
        temporal__api__workflow__v1__nexus_operation_cancellation_info__unpack
@@ -733,40 +307,11 @@ Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__nexus_operation_cancellation_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__on_conflict_options__init
                      (Temporal__Api__Workflow__V1__OnConflictOptions         *message)
 {
   static const Temporal__Api__Workflow__V1__OnConflictOptions init_value = TEMPORAL__API__WORKFLOW__V1__ON_CONFLICT_OPTIONS__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__on_conflict_options__get_packed_size
-                     (const Temporal__Api__Workflow__V1__OnConflictOptions *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__on_conflict_options__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__on_conflict_options__pack
-                     (const Temporal__Api__Workflow__V1__OnConflictOptions *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__on_conflict_options__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__on_conflict_options__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__OnConflictOptions *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__on_conflict_options__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__OnConflictOptions *
        temporal__api__workflow__v1__on_conflict_options__unpack
@@ -778,40 +323,11 @@ Temporal__Api__Workflow__V1__OnConflictOptions *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__on_conflict_options__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__on_conflict_options__free_unpacked
-                     (Temporal__Api__Workflow__V1__OnConflictOptions *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__on_conflict_options__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__request_id_info__init
                      (Temporal__Api__Workflow__V1__RequestIdInfo         *message)
 {
   static const Temporal__Api__Workflow__V1__RequestIdInfo init_value = TEMPORAL__API__WORKFLOW__V1__REQUEST_ID_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__request_id_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__RequestIdInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__request_id_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__request_id_info__pack
-                     (const Temporal__Api__Workflow__V1__RequestIdInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__request_id_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__request_id_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__RequestIdInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__request_id_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__RequestIdInfo *
        temporal__api__workflow__v1__request_id_info__unpack
@@ -823,40 +339,11 @@ Temporal__Api__Workflow__V1__RequestIdInfo *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__request_id_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__request_id_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__RequestIdInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__request_id_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__reset_points__init
                      (Temporal__Api__Workflow__V1__ResetPoints         *message)
 {
   static const Temporal__Api__Workflow__V1__ResetPoints init_value = TEMPORAL__API__WORKFLOW__V1__RESET_POINTS__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__reset_points__get_packed_size
-                     (const Temporal__Api__Workflow__V1__ResetPoints *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_points__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__reset_points__pack
-                     (const Temporal__Api__Workflow__V1__ResetPoints *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_points__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__reset_points__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__ResetPoints *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_points__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__ResetPoints *
        temporal__api__workflow__v1__reset_points__unpack
@@ -868,40 +355,11 @@ Temporal__Api__Workflow__V1__ResetPoints *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__reset_points__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__reset_points__free_unpacked
-                     (Temporal__Api__Workflow__V1__ResetPoints *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_points__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__reset_point_info__init
                      (Temporal__Api__Workflow__V1__ResetPointInfo         *message)
 {
   static const Temporal__Api__Workflow__V1__ResetPointInfo init_value = TEMPORAL__API__WORKFLOW__V1__RESET_POINT_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__reset_point_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__ResetPointInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_point_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__reset_point_info__pack
-                     (const Temporal__Api__Workflow__V1__ResetPointInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_point_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__reset_point_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__ResetPointInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_point_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__ResetPointInfo *
        temporal__api__workflow__v1__reset_point_info__unpack
@@ -913,40 +371,11 @@ Temporal__Api__Workflow__V1__ResetPointInfo *
      protobuf_c_message_unpack (&temporal__api__workflow__v1__reset_point_info__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflow__v1__reset_point_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__ResetPointInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_point_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflow__v1__new_workflow_execution_info__init
                      (Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo         *message)
 {
   static const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo init_value = TEMPORAL__API__WORKFLOW__V1__NEW_WORKFLOW_EXECUTION_INFO__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflow__v1__new_workflow_execution_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__new_workflow_execution_info__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflow__v1__new_workflow_execution_info__pack
-                     (const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__new_workflow_execution_info__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflow__v1__new_workflow_execution_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflow__v1__new_workflow_execution_info__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *
        temporal__api__workflow__v1__new_workflow_execution_info__unpack
@@ -957,15 +386,6 @@ Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *
   return (Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *)
      protobuf_c_message_unpack (&temporal__api__workflow__v1__new_workflow_execution_info__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflow__v1__new_workflow_execution_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflow__v1__new_workflow_execution_info__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_info__field_descriptors[24] =
 {

@@ -13,26 +13,6 @@ void   temporal__api__workflowservice__v1__get_system_info_request__init
   static const Temporal__Api__Workflowservice__V1__GetSystemInfoRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__GET_SYSTEM_INFO_REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__get_system_info_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetSystemInfoRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_system_info_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__get_system_info_request__pack
-                     (const Temporal__Api__Workflowservice__V1__GetSystemInfoRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_system_info_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__get_system_info_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetSystemInfoRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_system_info_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__GetSystemInfoRequest *
        temporal__api__workflowservice__v1__get_system_info_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -42,15 +22,6 @@ Temporal__Api__Workflowservice__V1__GetSystemInfoRequest *
   return (Temporal__Api__Workflowservice__V1__GetSystemInfoRequest *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__get_system_info_request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__get_system_info_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetSystemInfoRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_system_info_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__get_system_info_response__capabilities__init
                      (Temporal__Api__Workflowservice__V1__GetSystemInfoResponse__Capabilities         *message)
@@ -64,26 +35,6 @@ void   temporal__api__workflowservice__v1__get_system_info_response__init
   static const Temporal__Api__Workflowservice__V1__GetSystemInfoResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__GET_SYSTEM_INFO_RESPONSE__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__get_system_info_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetSystemInfoResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_system_info_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__get_system_info_response__pack
-                     (const Temporal__Api__Workflowservice__V1__GetSystemInfoResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_system_info_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__get_system_info_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetSystemInfoResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_system_info_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__GetSystemInfoResponse *
        temporal__api__workflowservice__v1__get_system_info_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -94,40 +45,11 @@ Temporal__Api__Workflowservice__V1__GetSystemInfoResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__get_system_info_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__get_system_info_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetSystemInfoResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_system_info_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__get_cluster_info_request__init
                      (Temporal__Api__Workflowservice__V1__GetClusterInfoRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__GetClusterInfoRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__GET_CLUSTER_INFO_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__get_cluster_info_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetClusterInfoRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__get_cluster_info_request__pack
-                     (const Temporal__Api__Workflowservice__V1__GetClusterInfoRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__get_cluster_info_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetClusterInfoRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__GetClusterInfoRequest *
        temporal__api__workflowservice__v1__get_cluster_info_request__unpack
@@ -138,15 +60,6 @@ Temporal__Api__Workflowservice__V1__GetClusterInfoRequest *
   return (Temporal__Api__Workflowservice__V1__GetClusterInfoRequest *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__get_cluster_info_request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__get_cluster_info_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetClusterInfoRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__get_cluster_info_response__supported_clients_entry__init
                      (Temporal__Api__Workflowservice__V1__GetClusterInfoResponse__SupportedClientsEntry         *message)
@@ -160,26 +73,6 @@ void   temporal__api__workflowservice__v1__get_cluster_info_response__init
   static const Temporal__Api__Workflowservice__V1__GetClusterInfoResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__GET_CLUSTER_INFO_RESPONSE__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__get_cluster_info_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetClusterInfoResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__get_cluster_info_response__pack
-                     (const Temporal__Api__Workflowservice__V1__GetClusterInfoResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__get_cluster_info_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetClusterInfoResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__GetClusterInfoResponse *
        temporal__api__workflowservice__v1__get_cluster_info_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -190,40 +83,11 @@ Temporal__Api__Workflowservice__V1__GetClusterInfoResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__get_cluster_info_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__get_cluster_info_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetClusterInfoResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_namespace_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_NAMESPACE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_namespace_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_namespace_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_namespace_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_namespace_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_namespace_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_namespace_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest *
        temporal__api__workflowservice__v1__describe_namespace_request__unpack
@@ -235,40 +99,11 @@ Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_namespace_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_namespace_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_namespace_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_namespace_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_NAMESPACE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_namespace_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_namespace_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_namespace_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_namespace_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_namespace_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_namespace_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse *
        temporal__api__workflowservice__v1__describe_namespace_response__unpack
@@ -280,40 +115,11 @@ Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_namespace_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_namespace_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_namespace_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_namespaces_request__init
                      (Temporal__Api__Workflowservice__V1__ListNamespacesRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListNamespacesRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_NAMESPACES_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_namespaces_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListNamespacesRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_namespaces_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_namespaces_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListNamespacesRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_namespaces_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_namespaces_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListNamespacesRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_namespaces_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListNamespacesRequest *
        temporal__api__workflowservice__v1__list_namespaces_request__unpack
@@ -325,40 +131,11 @@ Temporal__Api__Workflowservice__V1__ListNamespacesRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_namespaces_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_namespaces_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListNamespacesRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_namespaces_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_namespaces_response__init
                      (Temporal__Api__Workflowservice__V1__ListNamespacesResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListNamespacesResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_NAMESPACES_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_namespaces_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListNamespacesResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_namespaces_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_namespaces_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListNamespacesResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_namespaces_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_namespaces_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListNamespacesResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_namespaces_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListNamespacesResponse *
        temporal__api__workflowservice__v1__list_namespaces_response__unpack
@@ -369,15 +146,6 @@ Temporal__Api__Workflowservice__V1__ListNamespacesResponse *
   return (Temporal__Api__Workflowservice__V1__ListNamespacesResponse *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_namespaces_response__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__list_namespaces_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListNamespacesResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_namespaces_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__register_namespace_request__data_entry__init
                      (Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry         *message)
@@ -391,26 +159,6 @@ void   temporal__api__workflowservice__v1__register_namespace_request__init
   static const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__REGISTER_NAMESPACE_REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__register_namespace_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__register_namespace_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__register_namespace_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *
        temporal__api__workflowservice__v1__register_namespace_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -421,40 +169,11 @@ Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__register_namespace_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__register_namespace_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__register_namespace_response__init
                      (Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__REGISTER_NAMESPACE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__register_namespace_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__register_namespace_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__register_namespace_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *
        temporal__api__workflowservice__v1__register_namespace_response__unpack
@@ -466,40 +185,11 @@ Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__register_namespace_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__register_namespace_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_namespace_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_NAMESPACE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_namespace_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_namespace_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_namespace_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *
        temporal__api__workflowservice__v1__update_namespace_request__unpack
@@ -511,40 +201,11 @@ Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_namespace_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_namespace_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_namespace_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_NAMESPACE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_namespace_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_namespace_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_namespace_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *
        temporal__api__workflowservice__v1__update_namespace_response__unpack
@@ -556,40 +217,11 @@ Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_namespace_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_namespace_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__deprecate_namespace_request__init
                      (Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DEPRECATE_NAMESPACE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__deprecate_namespace_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__deprecate_namespace_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__deprecate_namespace_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *
        temporal__api__workflowservice__v1__deprecate_namespace_request__unpack
@@ -601,40 +233,11 @@ Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__deprecate_namespace_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__deprecate_namespace_response__init
                      (Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DEPRECATE_NAMESPACE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__deprecate_namespace_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__deprecate_namespace_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__deprecate_namespace_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *
        temporal__api__workflowservice__v1__deprecate_namespace_response__unpack
@@ -646,40 +249,11 @@ Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__deprecate_namespace_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__delete_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_WORKFLOW_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__delete_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__delete_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__delete_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__delete_workflow_execution_request__unpack
@@ -691,40 +265,11 @@ Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__delete_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__delete_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_WORKFLOW_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__delete_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__delete_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__delete_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__delete_workflow_execution_response__unpack
@@ -736,40 +281,11 @@ Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__delete_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__start_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__START_WORKFLOW_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__start_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_workflow_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__start_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__start_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__start_workflow_execution_request__unpack
@@ -781,40 +297,11 @@ Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__start_workflow_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__start_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_workflow_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__start_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__START_WORKFLOW_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__start_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_workflow_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__start_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__start_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__start_workflow_execution_response__unpack
@@ -826,40 +313,11 @@ Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__start_workflow_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__start_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_workflow_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SIGNAL_WITH_START_WORKFLOW_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__unpack
@@ -871,40 +329,11 @@ Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SIGNAL_WITH_START_WORKFLOW_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__unpack
@@ -916,40 +345,11 @@ Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__get_workflow_execution_history_response__init
                      (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_response__pack
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse *
        temporal__api__workflowservice__v1__get_workflow_execution_history_response__unpack
@@ -961,40 +361,11 @@ Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__get_workflow_execution_history_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__get_workflow_execution_history_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__get_workflow_execution_history_request__init
                      (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_request__pack
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest *
        temporal__api__workflowservice__v1__get_workflow_execution_history_request__unpack
@@ -1006,40 +377,11 @@ Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__get_workflow_execution_history_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__get_workflow_execution_history_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__init
                      (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_REVERSE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__pack
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest *
        temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__unpack
@@ -1051,40 +393,11 @@ Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__init
                      (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_REVERSE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__pack
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse *
        temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__unpack
@@ -1096,40 +409,11 @@ Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__poll_workflow_task_queue_request__init
                      (Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__poll_workflow_task_queue_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_task_queue_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__poll_workflow_task_queue_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_task_queue_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__poll_workflow_task_queue_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_task_queue_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest *
        temporal__api__workflowservice__v1__poll_workflow_task_queue_request__unpack
@@ -1140,15 +424,6 @@ Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest *
   return (Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_workflow_task_queue_request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__poll_workflow_task_queue_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_task_queue_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__poll_workflow_task_queue_response__queries_entry__init
                      (Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__QueriesEntry         *message)
@@ -1162,26 +437,6 @@ void   temporal__api__workflowservice__v1__poll_workflow_task_queue_response__in
   static const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_RESPONSE__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__poll_workflow_task_queue_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_task_queue_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__poll_workflow_task_queue_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_task_queue_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__poll_workflow_task_queue_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_task_queue_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse *
        temporal__api__workflowservice__v1__poll_workflow_task_queue_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -1191,15 +446,6 @@ Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse *
   return (Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_workflow_task_queue_response__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__poll_workflow_task_queue_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_task_queue_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__init
                      (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities         *message)
@@ -1219,26 +465,6 @@ void   temporal__api__workflowservice__v1__respond_workflow_task_completed_reque
   static const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_WORKFLOW_TASK_COMPLETED_REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__respond_workflow_task_completed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_completed_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_workflow_task_completed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_completed_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_workflow_task_completed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_completed_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest *
        temporal__api__workflowservice__v1__respond_workflow_task_completed_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -1249,40 +475,11 @@ Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_workflow_task_completed_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_completed_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_workflow_task_completed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_WORKFLOW_TASK_COMPLETED_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_workflow_task_completed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_completed_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_workflow_task_completed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_completed_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_workflow_task_completed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_completed_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse *
        temporal__api__workflowservice__v1__respond_workflow_task_completed_response__unpack
@@ -1294,40 +491,11 @@ Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_workflow_task_completed_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_workflow_task_completed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_completed_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_workflow_task_failed_request__init
                      (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_WORKFLOW_TASK_FAILED_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_workflow_task_failed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_failed_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_workflow_task_failed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_failed_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_workflow_task_failed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_failed_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest *
        temporal__api__workflowservice__v1__respond_workflow_task_failed_request__unpack
@@ -1339,40 +507,11 @@ Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_workflow_task_failed_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_workflow_task_failed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_failed_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_workflow_task_failed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_WORKFLOW_TASK_FAILED_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_workflow_task_failed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_failed_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_workflow_task_failed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_failed_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_workflow_task_failed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_failed_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse *
        temporal__api__workflowservice__v1__respond_workflow_task_failed_response__unpack
@@ -1384,40 +523,11 @@ Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_workflow_task_failed_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_workflow_task_failed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_workflow_task_failed_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__poll_activity_task_queue_request__init
                      (Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_ACTIVITY_TASK_QUEUE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__poll_activity_task_queue_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_task_queue_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__poll_activity_task_queue_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_task_queue_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__poll_activity_task_queue_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_task_queue_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest *
        temporal__api__workflowservice__v1__poll_activity_task_queue_request__unpack
@@ -1429,40 +539,11 @@ Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_activity_task_queue_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__poll_activity_task_queue_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_task_queue_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__poll_activity_task_queue_response__init
                      (Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_ACTIVITY_TASK_QUEUE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__poll_activity_task_queue_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_task_queue_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__poll_activity_task_queue_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_task_queue_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__poll_activity_task_queue_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_task_queue_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse *
        temporal__api__workflowservice__v1__poll_activity_task_queue_response__unpack
@@ -1474,40 +555,11 @@ Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_activity_task_queue_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__poll_activity_task_queue_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_activity_task_queue_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__init
                      (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RECORD_ACTIVITY_TASK_HEARTBEAT_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest *
        temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__unpack
@@ -1519,40 +571,11 @@ Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__init
                      (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RECORD_ACTIVITY_TASK_HEARTBEAT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse *
        temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__unpack
@@ -1564,40 +587,11 @@ Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__init
                      (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RECORD_ACTIVITY_TASK_HEARTBEAT_BY_ID_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest *
        temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__unpack
@@ -1609,40 +603,11 @@ Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__init
                      (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RECORD_ACTIVITY_TASK_HEARTBEAT_BY_ID_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse *
        temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__unpack
@@ -1654,40 +619,11 @@ Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_activity_task_completed_request__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_COMPLETED_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest *
        temporal__api__workflowservice__v1__respond_activity_task_completed_request__unpack
@@ -1699,40 +635,11 @@ Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_activity_task_completed_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_activity_task_completed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_activity_task_completed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_COMPLETED_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse *
        temporal__api__workflowservice__v1__respond_activity_task_completed_response__unpack
@@ -1744,40 +651,11 @@ Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_activity_task_completed_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_activity_task_completed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_COMPLETED_BY_ID_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest *
        temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__unpack
@@ -1789,40 +667,11 @@ Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_COMPLETED_BY_ID_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse *
        temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__unpack
@@ -1834,40 +683,11 @@ Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_activity_task_failed_request__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_FAILED_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest *
        temporal__api__workflowservice__v1__respond_activity_task_failed_request__unpack
@@ -1879,40 +699,11 @@ Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_activity_task_failed_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_activity_task_failed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_activity_task_failed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_FAILED_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse *
        temporal__api__workflowservice__v1__respond_activity_task_failed_response__unpack
@@ -1924,40 +715,11 @@ Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_activity_task_failed_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_activity_task_failed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_FAILED_BY_ID_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest *
        temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__unpack
@@ -1969,40 +731,11 @@ Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_FAILED_BY_ID_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse *
        temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__unpack
@@ -2014,40 +747,11 @@ Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_activity_task_canceled_request__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_CANCELED_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest *
        temporal__api__workflowservice__v1__respond_activity_task_canceled_request__unpack
@@ -2059,40 +763,11 @@ Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_activity_task_canceled_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_activity_task_canceled_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_activity_task_canceled_response__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_CANCELED_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse *
        temporal__api__workflowservice__v1__respond_activity_task_canceled_response__unpack
@@ -2104,40 +779,11 @@ Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_activity_task_canceled_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_activity_task_canceled_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_CANCELED_BY_ID_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest *
        temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__unpack
@@ -2149,40 +795,11 @@ Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_CANCELED_BY_ID_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse *
        temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__unpack
@@ -2194,40 +811,11 @@ Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__REQUEST_CANCEL_WORKFLOW_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__unpack
@@ -2239,40 +827,11 @@ Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__REQUEST_CANCEL_WORKFLOW_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__unpack
@@ -2284,40 +843,11 @@ Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__signal_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SIGNAL_WORKFLOW_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__signal_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_workflow_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__signal_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__signal_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__signal_workflow_execution_request__unpack
@@ -2329,40 +859,11 @@ Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__signal_workflow_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__signal_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_workflow_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__signal_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SIGNAL_WORKFLOW_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__signal_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_workflow_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__signal_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__signal_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__signal_workflow_execution_response__unpack
@@ -2374,40 +875,11 @@ Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__signal_workflow_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__signal_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__signal_workflow_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__terminate_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__TERMINATE_WORKFLOW_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__terminate_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_workflow_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__terminate_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__terminate_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__terminate_workflow_execution_request__unpack
@@ -2419,40 +891,11 @@ Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__terminate_workflow_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__terminate_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_workflow_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__terminate_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__TERMINATE_WORKFLOW_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__terminate_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_workflow_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__terminate_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__terminate_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__terminate_workflow_execution_response__unpack
@@ -2464,40 +907,11 @@ Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__terminate_workflow_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__terminate_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_workflow_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__pause_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__PAUSE_WORKFLOW_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__pause_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__pause_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__pause_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__pause_workflow_execution_request__unpack
@@ -2509,40 +923,11 @@ Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__pause_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__pause_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__PAUSE_WORKFLOW_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__pause_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__pause_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__pause_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__pause_workflow_execution_response__unpack
@@ -2554,40 +939,11 @@ Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__pause_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__unpause_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_WORKFLOW_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__unpause_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__unpause_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__unpause_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__unpause_workflow_execution_request__unpack
@@ -2599,40 +955,11 @@ Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__unpause_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__unpause_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_WORKFLOW_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__unpause_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__unpause_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__unpause_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__unpause_workflow_execution_response__unpack
@@ -2644,40 +971,11 @@ Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__unpause_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_WORKFLOW_EXECUTIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_workflow_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workflow_executions_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_workflow_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workflow_executions_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_workflow_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workflow_executions_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *
        temporal__api__workflowservice__v1__list_workflow_executions_request__unpack
@@ -2689,40 +987,11 @@ Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_workflow_executions_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_workflow_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workflow_executions_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_workflow_executions_response__init
                      (Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_WORKFLOW_EXECUTIONS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_workflow_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workflow_executions_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_workflow_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workflow_executions_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_workflow_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workflow_executions_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse *
        temporal__api__workflowservice__v1__list_workflow_executions_response__unpack
@@ -2734,40 +1003,11 @@ Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_workflow_executions_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_workflow_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workflow_executions_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_open_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_OPEN_WORKFLOW_EXECUTIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_open_workflow_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_open_workflow_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_open_workflow_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *
        temporal__api__workflowservice__v1__list_open_workflow_executions_request__unpack
@@ -2779,40 +1019,11 @@ Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_open_workflow_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_open_workflow_executions_response__init
                      (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_OPEN_WORKFLOW_EXECUTIONS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_open_workflow_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_open_workflow_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_open_workflow_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *
        temporal__api__workflowservice__v1__list_open_workflow_executions_response__unpack
@@ -2824,40 +1035,11 @@ Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_open_workflow_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_closed_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_CLOSED_WORKFLOW_EXECUTIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *
        temporal__api__workflowservice__v1__list_closed_workflow_executions_request__unpack
@@ -2869,40 +1051,11 @@ Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_closed_workflow_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_closed_workflow_executions_response__init
                      (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_CLOSED_WORKFLOW_EXECUTIONS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *
        temporal__api__workflowservice__v1__list_closed_workflow_executions_response__unpack
@@ -2914,40 +1067,11 @@ Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_closed_workflow_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__scan_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SCAN_WORKFLOW_EXECUTIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__scan_workflow_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__scan_workflow_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__scan_workflow_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *
        temporal__api__workflowservice__v1__scan_workflow_executions_request__unpack
@@ -2959,40 +1083,11 @@ Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__scan_workflow_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__scan_workflow_executions_response__init
                      (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SCAN_WORKFLOW_EXECUTIONS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__scan_workflow_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__scan_workflow_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__scan_workflow_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *
        temporal__api__workflowservice__v1__scan_workflow_executions_response__unpack
@@ -3004,40 +1099,11 @@ Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__scan_workflow_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__get_search_attributes_request__init
                      (Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__GET_SEARCH_ATTRIBUTES_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__get_search_attributes_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__get_search_attributes_request__pack
-                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__get_search_attributes_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *
        temporal__api__workflowservice__v1__get_search_attributes_request__unpack
@@ -3048,15 +1114,6 @@ Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *
   return (Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__get_search_attributes_request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__get_search_attributes_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__init
                      (Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry         *message)
@@ -3070,26 +1127,6 @@ void   temporal__api__workflowservice__v1__get_search_attributes_response__init
   static const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__GET_SEARCH_ATTRIBUTES_RESPONSE__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__get_search_attributes_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__get_search_attributes_response__pack
-                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__get_search_attributes_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *
        temporal__api__workflowservice__v1__get_search_attributes_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -3100,40 +1137,11 @@ Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__get_search_attributes_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__get_search_attributes_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__count_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__COUNT_WORKFLOW_EXECUTIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__count_workflow_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workflow_executions_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__count_workflow_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workflow_executions_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__count_workflow_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workflow_executions_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *
        temporal__api__workflowservice__v1__count_workflow_executions_request__unpack
@@ -3144,15 +1152,6 @@ Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *
   return (Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__count_workflow_executions_request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__count_workflow_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workflow_executions_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__count_workflow_executions_response__aggregation_group__init
                      (Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse__AggregationGroup         *message)
@@ -3166,26 +1165,6 @@ void   temporal__api__workflowservice__v1__count_workflow_executions_response__i
   static const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__COUNT_WORKFLOW_EXECUTIONS_RESPONSE__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__count_workflow_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workflow_executions_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__count_workflow_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workflow_executions_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__count_workflow_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workflow_executions_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse *
        temporal__api__workflowservice__v1__count_workflow_executions_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -3196,40 +1175,11 @@ Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__count_workflow_executions_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__count_workflow_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workflow_executions_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_query_task_completed_request__init
                      (Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_QUERY_TASK_COMPLETED_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_query_task_completed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_query_task_completed_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_query_task_completed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_query_task_completed_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_query_task_completed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_query_task_completed_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *
        temporal__api__workflowservice__v1__respond_query_task_completed_request__unpack
@@ -3241,40 +1191,11 @@ Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_query_task_completed_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_query_task_completed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_query_task_completed_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_query_task_completed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_QUERY_TASK_COMPLETED_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_query_task_completed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_query_task_completed_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_query_task_completed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_query_task_completed_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_query_task_completed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_query_task_completed_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse *
        temporal__api__workflowservice__v1__respond_query_task_completed_response__unpack
@@ -3286,40 +1207,11 @@ Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_query_task_completed_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_query_task_completed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_query_task_completed_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__reset_sticky_task_queue_request__init
                      (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_STICKY_TASK_QUEUE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *
        temporal__api__workflowservice__v1__reset_sticky_task_queue_request__unpack
@@ -3331,40 +1223,11 @@ Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__reset_sticky_task_queue_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__reset_sticky_task_queue_response__init
                      (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_STICKY_TASK_QUEUE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *
        temporal__api__workflowservice__v1__reset_sticky_task_queue_response__unpack
@@ -3376,40 +1239,11 @@ Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__reset_sticky_task_queue_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__shutdown_worker_request__init
                      (Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SHUTDOWN_WORKER_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__shutdown_worker_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__shutdown_worker_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__shutdown_worker_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__shutdown_worker_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__shutdown_worker_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__shutdown_worker_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *
        temporal__api__workflowservice__v1__shutdown_worker_request__unpack
@@ -3421,40 +1255,11 @@ Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__shutdown_worker_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__shutdown_worker_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__shutdown_worker_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__shutdown_worker_response__init
                      (Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SHUTDOWN_WORKER_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__shutdown_worker_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__shutdown_worker_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__shutdown_worker_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__shutdown_worker_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__shutdown_worker_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__shutdown_worker_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse *
        temporal__api__workflowservice__v1__shutdown_worker_response__unpack
@@ -3466,40 +1271,11 @@ Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__shutdown_worker_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__shutdown_worker_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__shutdown_worker_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__record_worker_heartbeat_request__init
                      (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RECORD_WORKER_HEARTBEAT_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__record_worker_heartbeat_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__record_worker_heartbeat_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__record_worker_heartbeat_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *
        temporal__api__workflowservice__v1__record_worker_heartbeat_request__unpack
@@ -3511,40 +1287,11 @@ Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__record_worker_heartbeat_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__record_worker_heartbeat_response__init
                      (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RECORD_WORKER_HEARTBEAT_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__record_worker_heartbeat_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__record_worker_heartbeat_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__record_worker_heartbeat_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *
        temporal__api__workflowservice__v1__record_worker_heartbeat_response__unpack
@@ -3556,40 +1303,11 @@ Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__record_worker_heartbeat_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_workers_request__init
                      (Temporal__Api__Workflowservice__V1__ListWorkersRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListWorkersRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_WORKERS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_workers_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListWorkersRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_workers_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListWorkersRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_workers_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListWorkersRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListWorkersRequest *
        temporal__api__workflowservice__v1__list_workers_request__unpack
@@ -3601,40 +1319,11 @@ Temporal__Api__Workflowservice__V1__ListWorkersRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_workers_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_workers_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListWorkersRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_workers_response__init
                      (Temporal__Api__Workflowservice__V1__ListWorkersResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListWorkersResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_WORKERS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_workers_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListWorkersResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_workers_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListWorkersResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_workers_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListWorkersResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListWorkersResponse *
        temporal__api__workflowservice__v1__list_workers_response__unpack
@@ -3646,40 +1335,11 @@ Temporal__Api__Workflowservice__V1__ListWorkersResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_workers_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_workers_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListWorkersResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_worker_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkerRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_WORKER_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_worker_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_worker_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_worker_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *
        temporal__api__workflowservice__v1__describe_worker_request__unpack
@@ -3691,40 +1351,11 @@ Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_worker_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_worker_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_worker_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkerResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_WORKER_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_worker_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_worker_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_worker_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *
        temporal__api__workflowservice__v1__describe_worker_response__unpack
@@ -3736,40 +1367,11 @@ Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_worker_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_worker_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__query_workflow_request__init
                      (Temporal__Api__Workflowservice__V1__QueryWorkflowRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__QUERY_WORKFLOW_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__query_workflow_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__query_workflow_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__query_workflow_request__pack
-                     (const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__query_workflow_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__query_workflow_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__query_workflow_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *
        temporal__api__workflowservice__v1__query_workflow_request__unpack
@@ -3781,40 +1383,11 @@ Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__query_workflow_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__query_workflow_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__query_workflow_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__query_workflow_response__init
                      (Temporal__Api__Workflowservice__V1__QueryWorkflowResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__QueryWorkflowResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__QUERY_WORKFLOW_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__query_workflow_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__QueryWorkflowResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__query_workflow_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__query_workflow_response__pack
-                     (const Temporal__Api__Workflowservice__V1__QueryWorkflowResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__query_workflow_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__query_workflow_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__QueryWorkflowResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__query_workflow_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__QueryWorkflowResponse *
        temporal__api__workflowservice__v1__query_workflow_response__unpack
@@ -3826,40 +1399,11 @@ Temporal__Api__Workflowservice__V1__QueryWorkflowResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__query_workflow_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__query_workflow_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__QueryWorkflowResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__query_workflow_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_WORKFLOW_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_workflow_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__describe_workflow_execution_request__unpack
@@ -3871,40 +1415,11 @@ Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_workflow_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_workflow_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_WORKFLOW_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_workflow_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__describe_workflow_execution_response__unpack
@@ -3916,40 +1431,11 @@ Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_workflow_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_workflow_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__poll_nexus_task_queue_request__init
                      (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_NEXUS_TASK_QUEUE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *
        temporal__api__workflowservice__v1__poll_nexus_task_queue_request__unpack
@@ -3961,40 +1447,11 @@ Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__poll_nexus_task_queue_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__poll_nexus_task_queue_response__init
                      (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_NEXUS_TASK_QUEUE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *
        temporal__api__workflowservice__v1__poll_nexus_task_queue_response__unpack
@@ -4006,40 +1463,11 @@ Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__poll_nexus_task_queue_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_nexus_task_completed_request__init
                      (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_NEXUS_TASK_COMPLETED_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *
        temporal__api__workflowservice__v1__respond_nexus_task_completed_request__unpack
@@ -4051,40 +1479,11 @@ Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_nexus_task_completed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_nexus_task_completed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_NEXUS_TASK_COMPLETED_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *
        temporal__api__workflowservice__v1__respond_nexus_task_completed_response__unpack
@@ -4096,40 +1495,11 @@ Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_nexus_task_completed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_nexus_task_failed_request__init
                      (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_NEXUS_TASK_FAILED_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *
        temporal__api__workflowservice__v1__respond_nexus_task_failed_request__unpack
@@ -4141,40 +1511,11 @@ Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_nexus_task_failed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__respond_nexus_task_failed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_NEXUS_TASK_FAILED_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *
        temporal__api__workflowservice__v1__respond_nexus_task_failed_response__unpack
@@ -4186,40 +1527,11 @@ Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__respond_nexus_task_failed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_task_queue_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_TASK_QUEUE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_task_queue_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_task_queue_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_task_queue_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_task_queue_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_task_queue_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_task_queue_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *
        temporal__api__workflowservice__v1__describe_task_queue_request__unpack
@@ -4230,15 +1542,6 @@ Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *
   return (Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_task_queue_request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__describe_task_queue_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_task_queue_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__init
                      (Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit         *message)
@@ -4264,26 +1567,6 @@ void   temporal__api__workflowservice__v1__describe_task_queue_response__init
   static const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_TASK_QUEUE_RESPONSE__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__describe_task_queue_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_task_queue_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_task_queue_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_task_queue_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_task_queue_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_task_queue_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse *
        temporal__api__workflowservice__v1__describe_task_queue_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -4294,40 +1577,11 @@ Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_task_queue_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_task_queue_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_task_queue_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_WORKFLOW_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__update_workflow_execution_request__unpack
@@ -4339,40 +1593,11 @@ Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_workflow_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_WORKFLOW_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__update_workflow_execution_response__unpack
@@ -4384,40 +1609,11 @@ Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_workflow_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_workflow_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__poll_workflow_execution_update_request__init
                      (Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_EXECUTION_UPDATE_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__poll_workflow_execution_update_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_execution_update_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__poll_workflow_execution_update_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_execution_update_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__poll_workflow_execution_update_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_execution_update_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *
        temporal__api__workflowservice__v1__poll_workflow_execution_update_request__unpack
@@ -4429,40 +1625,11 @@ Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_workflow_execution_update_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__poll_workflow_execution_update_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_execution_update_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__poll_workflow_execution_update_response__init
                      (Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_EXECUTION_UPDATE_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__poll_workflow_execution_update_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_execution_update_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__poll_workflow_execution_update_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_execution_update_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__poll_workflow_execution_update_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_execution_update_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse *
        temporal__api__workflowservice__v1__poll_workflow_execution_update_response__unpack
@@ -4473,15 +1640,6 @@ Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse *
   return (Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_workflow_execution_update_response__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__poll_workflow_execution_update_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_execution_update_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__execute_multi_operation_request__operation__init
                      (Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest__Operation         *message)
@@ -4495,26 +1653,6 @@ void   temporal__api__workflowservice__v1__execute_multi_operation_request__init
   static const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__EXECUTE_MULTI_OPERATION_REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__execute_multi_operation_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__execute_multi_operation_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__execute_multi_operation_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__execute_multi_operation_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__execute_multi_operation_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__execute_multi_operation_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *
        temporal__api__workflowservice__v1__execute_multi_operation_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -4524,15 +1662,6 @@ Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *
   return (Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__execute_multi_operation_request__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__execute_multi_operation_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__execute_multi_operation_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__execute_multi_operation_response__response__init
                      (Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse__Response         *message)
@@ -4546,26 +1675,6 @@ void   temporal__api__workflowservice__v1__execute_multi_operation_response__ini
   static const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__EXECUTE_MULTI_OPERATION_RESPONSE__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__execute_multi_operation_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__execute_multi_operation_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__execute_multi_operation_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__execute_multi_operation_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__execute_multi_operation_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__execute_multi_operation_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse *
        temporal__api__workflowservice__v1__execute_multi_operation_response__unpack
                      (ProtobufCAllocator  *allocator,
@@ -4575,15 +1684,6 @@ Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse *
   return (Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__execute_multi_operation_response__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__execute_multi_operation_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__execute_multi_operation_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__init
                      (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate         *message)
@@ -4609,26 +1709,6 @@ void   temporal__api__workflowservice__v1__update_task_queue_config_request__ini
   static const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_TASK_QUEUE_CONFIG_REQUEST__INIT;
   *message = init_value;
 }
-size_t temporal__api__workflowservice__v1__update_task_queue_config_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_task_queue_config_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_task_queue_config_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *
        temporal__api__workflowservice__v1__update_task_queue_config_request__unpack
                      (ProtobufCAllocator  *allocator,
@@ -4639,40 +1719,11 @@ Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_task_queue_config_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_task_queue_config_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_TASK_QUEUE_CONFIG_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_task_queue_config_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_task_queue_config_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_task_queue_config_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *
        temporal__api__workflowservice__v1__update_task_queue_config_response__unpack
@@ -4684,40 +1735,11 @@ Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_task_queue_config_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_task_queue_partitions_request__init
                      (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_TASK_QUEUE_PARTITIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_task_queue_partitions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_task_queue_partitions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_task_queue_partitions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *
        temporal__api__workflowservice__v1__list_task_queue_partitions_request__unpack
@@ -4729,40 +1751,11 @@ Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_task_queue_partitions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_task_queue_partitions_response__init
                      (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_TASK_QUEUE_PARTITIONS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_task_queue_partitions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_task_queue_partitions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_task_queue_partitions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *
        temporal__api__workflowservice__v1__list_task_queue_partitions_response__unpack
@@ -4774,40 +1767,11 @@ Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_task_queue_partitions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__start_batch_operation_request__init
                      (Temporal__Api__Workflowservice__V1__StartBatchOperationRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__start_batch_operation_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__start_batch_operation_request__pack
-                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__start_batch_operation_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *
        temporal__api__workflowservice__v1__start_batch_operation_request__unpack
@@ -4819,40 +1783,11 @@ Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__start_batch_operation_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__start_batch_operation_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__start_batch_operation_response__init
                      (Temporal__Api__Workflowservice__V1__StartBatchOperationResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__start_batch_operation_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__start_batch_operation_response__pack
-                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__start_batch_operation_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *
        temporal__api__workflowservice__v1__start_batch_operation_response__unpack
@@ -4864,40 +1799,11 @@ Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__start_batch_operation_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__start_batch_operation_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__stop_batch_operation_request__init
                      (Temporal__Api__Workflowservice__V1__StopBatchOperationRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__STOP_BATCH_OPERATION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__stop_batch_operation_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__stop_batch_operation_request__pack
-                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__stop_batch_operation_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *
        temporal__api__workflowservice__v1__stop_batch_operation_request__unpack
@@ -4909,40 +1815,11 @@ Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__stop_batch_operation_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__stop_batch_operation_response__init
                      (Temporal__Api__Workflowservice__V1__StopBatchOperationResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__STOP_BATCH_OPERATION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__stop_batch_operation_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__stop_batch_operation_response__pack
-                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__stop_batch_operation_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *
        temporal__api__workflowservice__v1__stop_batch_operation_response__unpack
@@ -4954,40 +1831,11 @@ Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__stop_batch_operation_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_batch_operation_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_BATCH_OPERATION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_batch_operation_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_batch_operation_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_batch_operation_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *
        temporal__api__workflowservice__v1__describe_batch_operation_request__unpack
@@ -4999,40 +1847,11 @@ Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_batch_operation_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__describe_batch_operation_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_BATCH_OPERATION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__describe_batch_operation_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__describe_batch_operation_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__describe_batch_operation_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *
        temporal__api__workflowservice__v1__describe_batch_operation_response__unpack
@@ -5044,40 +1863,11 @@ Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__describe_batch_operation_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_batch_operations_request__init
                      (Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_BATCH_OPERATIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_batch_operations_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_batch_operations_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_batch_operations_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *
        temporal__api__workflowservice__v1__list_batch_operations_request__unpack
@@ -5089,40 +1879,11 @@ Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_batch_operations_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_batch_operations_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__list_batch_operations_response__init
                      (Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_BATCH_OPERATIONS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__list_batch_operations_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__list_batch_operations_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__list_batch_operations_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *
        temporal__api__workflowservice__v1__list_batch_operations_response__unpack
@@ -5134,40 +1895,11 @@ Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_batch_operations_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__list_batch_operations_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__reset_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_WORKFLOW_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__reset_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_workflow_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__reset_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__reset_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_workflow_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__reset_workflow_execution_request__unpack
@@ -5179,40 +1911,11 @@ Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__reset_workflow_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__reset_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_workflow_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__reset_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_WORKFLOW_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__reset_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_workflow_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__reset_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__reset_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_workflow_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__reset_workflow_execution_response__unpack
@@ -5224,40 +1927,11 @@ Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__reset_workflow_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__reset_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_workflow_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__pause_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__PAUSE_ACTIVITY_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__pause_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__pause_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__pause_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *
        temporal__api__workflowservice__v1__pause_activity_execution_request__unpack
@@ -5269,40 +1943,11 @@ Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__pause_activity_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__pause_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__pause_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__PAUSE_ACTIVITY_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__pause_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__pause_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__pause_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse *
        temporal__api__workflowservice__v1__pause_activity_execution_response__unpack
@@ -5314,40 +1959,11 @@ Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__pause_activity_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__pause_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__unpause_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_ACTIVITY_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__unpause_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__unpause_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__unpause_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *
        temporal__api__workflowservice__v1__unpause_activity_execution_request__unpack
@@ -5359,40 +1975,11 @@ Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__unpause_activity_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__unpause_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__unpause_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_ACTIVITY_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__unpause_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__unpause_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__unpause_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse *
        temporal__api__workflowservice__v1__unpause_activity_execution_response__unpack
@@ -5404,40 +1991,11 @@ Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__unpause_activity_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__unpause_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__reset_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_ACTIVITY_EXECUTION_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__reset_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_execution_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__reset_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_execution_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__reset_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_execution_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *
        temporal__api__workflowservice__v1__reset_activity_execution_request__unpack
@@ -5449,40 +2007,11 @@ Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__reset_activity_execution_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__reset_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_execution_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__reset_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_ACTIVITY_EXECUTION_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__reset_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_execution_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__reset_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_execution_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__reset_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_execution_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse *
        temporal__api__workflowservice__v1__reset_activity_execution_response__unpack
@@ -5494,40 +2023,11 @@ Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__reset_activity_execution_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__reset_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_execution_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_activity_execution_options_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_ACTIVITY_EXECUTION_OPTIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_activity_execution_options_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_execution_options_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_activity_execution_options_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_execution_options_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_activity_execution_options_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_execution_options_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *
        temporal__api__workflowservice__v1__update_activity_execution_options_request__unpack
@@ -5539,40 +2039,11 @@ Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_activity_execution_options_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_activity_execution_options_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_execution_options_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_activity_execution_options_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_ACTIVITY_EXECUTION_OPTIONS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_activity_execution_options_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_execution_options_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_activity_execution_options_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_execution_options_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_activity_execution_options_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_execution_options_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse *
        temporal__api__workflowservice__v1__update_activity_execution_options_response__unpack
@@ -5584,40 +2055,11 @@ Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_activity_execution_options_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_activity_execution_options_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_execution_options_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__pause_activity_request__init
                      (Temporal__Api__Workflowservice__V1__PauseActivityRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PauseActivityRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__PAUSE_ACTIVITY_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__pause_activity_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__pause_activity_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__pause_activity_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PauseActivityRequest *
        temporal__api__workflowservice__v1__pause_activity_request__unpack
@@ -5629,40 +2071,11 @@ Temporal__Api__Workflowservice__V1__PauseActivityRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__pause_activity_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__pause_activity_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PauseActivityRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__pause_activity_response__init
                      (Temporal__Api__Workflowservice__V1__PauseActivityResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__PauseActivityResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__PAUSE_ACTIVITY_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__pause_activity_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__pause_activity_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__pause_activity_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__PauseActivityResponse *
        temporal__api__workflowservice__v1__pause_activity_response__unpack
@@ -5674,40 +2087,11 @@ Temporal__Api__Workflowservice__V1__PauseActivityResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__pause_activity_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__pause_activity_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PauseActivityResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_activity_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__unpause_activity_request__init
                      (Temporal__Api__Workflowservice__V1__UnpauseActivityRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_ACTIVITY_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__unpause_activity_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__unpause_activity_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__unpause_activity_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *
        temporal__api__workflowservice__v1__unpause_activity_request__unpack
@@ -5719,40 +2103,11 @@ Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__unpause_activity_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__unpause_activity_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__unpause_activity_response__init
                      (Temporal__Api__Workflowservice__V1__UnpauseActivityResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UnpauseActivityResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_ACTIVITY_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__unpause_activity_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__unpause_activity_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__unpause_activity_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UnpauseActivityResponse *
        temporal__api__workflowservice__v1__unpause_activity_response__unpack
@@ -5764,40 +2119,11 @@ Temporal__Api__Workflowservice__V1__UnpauseActivityResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__unpause_activity_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__unpause_activity_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UnpauseActivityResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_activity_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__reset_activity_request__init
                      (Temporal__Api__Workflowservice__V1__ResetActivityRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ResetActivityRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_ACTIVITY_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__reset_activity_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__reset_activity_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__reset_activity_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ResetActivityRequest *
        temporal__api__workflowservice__v1__reset_activity_request__unpack
@@ -5809,40 +2135,11 @@ Temporal__Api__Workflowservice__V1__ResetActivityRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__reset_activity_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__reset_activity_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetActivityRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__reset_activity_response__init
                      (Temporal__Api__Workflowservice__V1__ResetActivityResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__ResetActivityResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_ACTIVITY_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__reset_activity_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__reset_activity_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__reset_activity_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__ResetActivityResponse *
        temporal__api__workflowservice__v1__reset_activity_response__unpack
@@ -5854,40 +2151,11 @@ Temporal__Api__Workflowservice__V1__ResetActivityResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__reset_activity_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__reset_activity_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetActivityResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_activity_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_activity_options_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_ACTIVITY_OPTIONS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_activity_options_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_options_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_activity_options_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_options_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_activity_options_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_options_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *
        temporal__api__workflowservice__v1__update_activity_options_request__unpack
@@ -5899,40 +2167,11 @@ Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_activity_options_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_activity_options_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_options_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__update_activity_options_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_ACTIVITY_OPTIONS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__update_activity_options_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_options_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__update_activity_options_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_options_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__update_activity_options_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_options_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse *
        temporal__api__workflowservice__v1__update_activity_options_response__unpack
@@ -5944,40 +2183,11 @@ Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_activity_options_response__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__update_activity_options_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_activity_options_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__count_workers_request__init
                      (Temporal__Api__Workflowservice__V1__CountWorkersRequest         *message)
 {
   static const Temporal__Api__Workflowservice__V1__CountWorkersRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__COUNT_WORKERS_REQUEST__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__count_workers_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountWorkersRequest *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workers_request__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__count_workers_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CountWorkersRequest *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workers_request__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__count_workers_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountWorkersRequest *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workers_request__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__CountWorkersRequest *
        temporal__api__workflowservice__v1__count_workers_request__unpack
@@ -5989,40 +2199,11 @@ Temporal__Api__Workflowservice__V1__CountWorkersRequest *
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__count_workers_request__descriptor,
                                 allocator, len, data);
 }
-void   temporal__api__workflowservice__v1__count_workers_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountWorkersRequest *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workers_request__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   temporal__api__workflowservice__v1__count_workers_response__init
                      (Temporal__Api__Workflowservice__V1__CountWorkersResponse         *message)
 {
   static const Temporal__Api__Workflowservice__V1__CountWorkersResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__COUNT_WORKERS_RESPONSE__INIT;
   *message = init_value;
-}
-size_t temporal__api__workflowservice__v1__count_workers_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountWorkersResponse *message)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workers_response__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t temporal__api__workflowservice__v1__count_workers_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CountWorkersResponse *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workers_response__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t temporal__api__workflowservice__v1__count_workers_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountWorkersResponse *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workers_response__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
 }
 Temporal__Api__Workflowservice__V1__CountWorkersResponse *
        temporal__api__workflowservice__v1__count_workers_response__unpack
@@ -6033,15 +2214,6 @@ Temporal__Api__Workflowservice__V1__CountWorkersResponse *
   return (Temporal__Api__Workflowservice__V1__CountWorkersResponse *)
      protobuf_c_message_unpack (&temporal__api__workflowservice__v1__count_workers_response__descriptor,
                                 allocator, len, data);
-}
-void   temporal__api__workflowservice__v1__count_workers_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountWorkersResponse *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &temporal__api__workflowservice__v1__count_workers_response__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 #define temporal__api__workflowservice__v1__get_system_info_request__field_descriptors NULL
 #define temporal__api__workflowservice__v1__get_system_info_request__field_indices_by_name NULL

@@ -218,155 +218,67 @@ struct  Raftoral__Engine__ShardGrant
 /* Raftoral__Engine__Allotment methods */
 void   raftoral__engine__allotment__init
                      (Raftoral__Engine__Allotment         *message);
-size_t raftoral__engine__allotment__get_packed_size
-                     (const Raftoral__Engine__Allotment   *message);
-size_t raftoral__engine__allotment__pack
-                     (const Raftoral__Engine__Allotment   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__allotment__pack_to_buffer
-                     (const Raftoral__Engine__Allotment   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__Allotment *
        raftoral__engine__allotment__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__allotment__free_unpacked
-                     (Raftoral__Engine__Allotment *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SlotCeiling methods */
 void   raftoral__engine__slot_ceiling__init
                      (Raftoral__Engine__SlotCeiling         *message);
-size_t raftoral__engine__slot_ceiling__get_packed_size
-                     (const Raftoral__Engine__SlotCeiling   *message);
-size_t raftoral__engine__slot_ceiling__pack
-                     (const Raftoral__Engine__SlotCeiling   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__slot_ceiling__pack_to_buffer
-                     (const Raftoral__Engine__SlotCeiling   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__SlotCeiling *
        raftoral__engine__slot_ceiling__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__slot_ceiling__free_unpacked
-                     (Raftoral__Engine__SlotCeiling *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SlotHandover methods */
 void   raftoral__engine__slot_handover__init
                      (Raftoral__Engine__SlotHandover         *message);
-size_t raftoral__engine__slot_handover__get_packed_size
-                     (const Raftoral__Engine__SlotHandover   *message);
-size_t raftoral__engine__slot_handover__pack
-                     (const Raftoral__Engine__SlotHandover   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__slot_handover__pack_to_buffer
-                     (const Raftoral__Engine__SlotHandover   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__SlotHandover *
        raftoral__engine__slot_handover__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__slot_handover__free_unpacked
-                     (Raftoral__Engine__SlotHandover *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Allot methods */
 void   raftoral__engine__allot__init
                      (Raftoral__Engine__Allot         *message);
-size_t raftoral__engine__allot__get_packed_size
-                     (const Raftoral__Engine__Allot   *message);
-size_t raftoral__engine__allot__pack
-                     (const Raftoral__Engine__Allot   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__allot__pack_to_buffer
-                     (const Raftoral__Engine__Allot   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__Allot *
        raftoral__engine__allot__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__allot__free_unpacked
-                     (Raftoral__Engine__Allot *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ShardUsage methods */
 void   raftoral__engine__shard_usage__init
                      (Raftoral__Engine__ShardUsage         *message);
-size_t raftoral__engine__shard_usage__get_packed_size
-                     (const Raftoral__Engine__ShardUsage   *message);
-size_t raftoral__engine__shard_usage__pack
-                     (const Raftoral__Engine__ShardUsage   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__shard_usage__pack_to_buffer
-                     (const Raftoral__Engine__ShardUsage   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ShardUsage *
        raftoral__engine__shard_usage__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__shard_usage__free_unpacked
-                     (Raftoral__Engine__ShardUsage *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__LimitUse methods */
 void   raftoral__engine__limit_use__init
                      (Raftoral__Engine__LimitUse         *message);
-size_t raftoral__engine__limit_use__get_packed_size
-                     (const Raftoral__Engine__LimitUse   *message);
-size_t raftoral__engine__limit_use__pack
-                     (const Raftoral__Engine__LimitUse   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__limit_use__pack_to_buffer
-                     (const Raftoral__Engine__LimitUse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__LimitUse *
        raftoral__engine__limit_use__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__limit_use__free_unpacked
-                     (Raftoral__Engine__LimitUse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SlotWant methods */
 void   raftoral__engine__slot_want__init
                      (Raftoral__Engine__SlotWant         *message);
-size_t raftoral__engine__slot_want__get_packed_size
-                     (const Raftoral__Engine__SlotWant   *message);
-size_t raftoral__engine__slot_want__pack
-                     (const Raftoral__Engine__SlotWant   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__slot_want__pack_to_buffer
-                     (const Raftoral__Engine__SlotWant   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__SlotWant *
        raftoral__engine__slot_want__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__slot_want__free_unpacked
-                     (Raftoral__Engine__SlotWant *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ShardGrant methods */
 void   raftoral__engine__shard_grant__init
                      (Raftoral__Engine__ShardGrant         *message);
-size_t raftoral__engine__shard_grant__get_packed_size
-                     (const Raftoral__Engine__ShardGrant   *message);
-size_t raftoral__engine__shard_grant__pack
-                     (const Raftoral__Engine__ShardGrant   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__shard_grant__pack_to_buffer
-                     (const Raftoral__Engine__ShardGrant   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ShardGrant *
        raftoral__engine__shard_grant__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__shard_grant__free_unpacked
-                     (Raftoral__Engine__ShardGrant *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Engine__Allotment_Closure)

@@ -5054,497 +5054,211 @@ struct  Raftoral__Engine__AnswerStep
 /* Raftoral__Engine__ExecutionCommand methods */
 void   raftoral__engine__execution_command__init
                      (Raftoral__Engine__ExecutionCommand         *message);
-size_t raftoral__engine__execution_command__get_packed_size
-                     (const Raftoral__Engine__ExecutionCommand   *message);
-size_t raftoral__engine__execution_command__pack
-                     (const Raftoral__Engine__ExecutionCommand   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__execution_command__pack_to_buffer
-                     (const Raftoral__Engine__ExecutionCommand   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ExecutionCommand *
        raftoral__engine__execution_command__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__execution_command__free_unpacked
-                     (Raftoral__Engine__ExecutionCommand *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__TaskToken methods */
 void   raftoral__engine__task_token__init
                      (Raftoral__Engine__TaskToken         *message);
-size_t raftoral__engine__task_token__get_packed_size
-                     (const Raftoral__Engine__TaskToken   *message);
-size_t raftoral__engine__task_token__pack
-                     (const Raftoral__Engine__TaskToken   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__task_token__pack_to_buffer
-                     (const Raftoral__Engine__TaskToken   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__TaskToken *
        raftoral__engine__task_token__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__task_token__free_unpacked
-                     (Raftoral__Engine__TaskToken *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__TaskOffer methods */
 void   raftoral__engine__task_offer__init
                      (Raftoral__Engine__TaskOffer         *message);
-size_t raftoral__engine__task_offer__get_packed_size
-                     (const Raftoral__Engine__TaskOffer   *message);
-size_t raftoral__engine__task_offer__pack
-                     (const Raftoral__Engine__TaskOffer   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__task_offer__pack_to_buffer
-                     (const Raftoral__Engine__TaskOffer   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__TaskOffer *
        raftoral__engine__task_offer__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__task_offer__free_unpacked
-                     (Raftoral__Engine__TaskOffer *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StartExecution methods */
 void   raftoral__engine__start_execution__init
                      (Raftoral__Engine__StartExecution         *message);
-size_t raftoral__engine__start_execution__get_packed_size
-                     (const Raftoral__Engine__StartExecution   *message);
-size_t raftoral__engine__start_execution__pack
-                     (const Raftoral__Engine__StartExecution   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__start_execution__pack_to_buffer
-                     (const Raftoral__Engine__StartExecution   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__StartExecution *
        raftoral__engine__start_execution__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__start_execution__free_unpacked
-                     (Raftoral__Engine__StartExecution *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AdoptFunctions methods */
 void   raftoral__engine__adopt_functions__init
                      (Raftoral__Engine__AdoptFunctions         *message);
-size_t raftoral__engine__adopt_functions__get_packed_size
-                     (const Raftoral__Engine__AdoptFunctions   *message);
-size_t raftoral__engine__adopt_functions__pack
-                     (const Raftoral__Engine__AdoptFunctions   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__adopt_functions__pack_to_buffer
-                     (const Raftoral__Engine__AdoptFunctions   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__AdoptFunctions *
        raftoral__engine__adopt_functions__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__adopt_functions__free_unpacked
-                     (Raftoral__Engine__AdoptFunctions *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__FormerRun methods */
 void   raftoral__engine__former_run__init
                      (Raftoral__Engine__FormerRun         *message);
-size_t raftoral__engine__former_run__get_packed_size
-                     (const Raftoral__Engine__FormerRun   *message);
-size_t raftoral__engine__former_run__pack
-                     (const Raftoral__Engine__FormerRun   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__former_run__pack_to_buffer
-                     (const Raftoral__Engine__FormerRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__FormerRun *
        raftoral__engine__former_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__former_run__free_unpacked
-                     (Raftoral__Engine__FormerRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RaiseLevel methods */
 void   raftoral__engine__raise_level__init
                      (Raftoral__Engine__RaiseLevel         *message);
-size_t raftoral__engine__raise_level__get_packed_size
-                     (const Raftoral__Engine__RaiseLevel   *message);
-size_t raftoral__engine__raise_level__pack
-                     (const Raftoral__Engine__RaiseLevel   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__raise_level__pack_to_buffer
-                     (const Raftoral__Engine__RaiseLevel   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__RaiseLevel *
        raftoral__engine__raise_level__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__raise_level__free_unpacked
-                     (Raftoral__Engine__RaiseLevel *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AnnounceQuery methods */
 void   raftoral__engine__announce_query__init
                      (Raftoral__Engine__AnnounceQuery         *message);
-size_t raftoral__engine__announce_query__get_packed_size
-                     (const Raftoral__Engine__AnnounceQuery   *message);
-size_t raftoral__engine__announce_query__pack
-                     (const Raftoral__Engine__AnnounceQuery   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__announce_query__pack_to_buffer
-                     (const Raftoral__Engine__AnnounceQuery   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__AnnounceQuery *
        raftoral__engine__announce_query__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__announce_query__free_unpacked
-                     (Raftoral__Engine__AnnounceQuery *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__MachineState methods */
 void   raftoral__engine__machine_state__init
                      (Raftoral__Engine__MachineState         *message);
-size_t raftoral__engine__machine_state__get_packed_size
-                     (const Raftoral__Engine__MachineState   *message);
-size_t raftoral__engine__machine_state__pack
-                     (const Raftoral__Engine__MachineState   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__machine_state__pack_to_buffer
-                     (const Raftoral__Engine__MachineState   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__MachineState *
        raftoral__engine__machine_state__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__machine_state__free_unpacked
-                     (Raftoral__Engine__MachineState *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Rewind methods */
 void   raftoral__engine__rewind__init
                      (Raftoral__Engine__Rewind         *message);
-size_t raftoral__engine__rewind__get_packed_size
-                     (const Raftoral__Engine__Rewind   *message);
-size_t raftoral__engine__rewind__pack
-                     (const Raftoral__Engine__Rewind   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__rewind__pack_to_buffer
-                     (const Raftoral__Engine__Rewind   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__Rewind *
        raftoral__engine__rewind__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__rewind__free_unpacked
-                     (Raftoral__Engine__Rewind *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__TimeJump methods */
 void   raftoral__engine__time_jump__init
                      (Raftoral__Engine__TimeJump         *message);
-size_t raftoral__engine__time_jump__get_packed_size
-                     (const Raftoral__Engine__TimeJump   *message);
-size_t raftoral__engine__time_jump__pack
-                     (const Raftoral__Engine__TimeJump   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__time_jump__pack_to_buffer
-                     (const Raftoral__Engine__TimeJump   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__TimeJump *
        raftoral__engine__time_jump__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__time_jump__free_unpacked
-                     (Raftoral__Engine__TimeJump *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RegisteredCode methods */
 void   raftoral__engine__registered_code__init
                      (Raftoral__Engine__RegisteredCode         *message);
-size_t raftoral__engine__registered_code__get_packed_size
-                     (const Raftoral__Engine__RegisteredCode   *message);
-size_t raftoral__engine__registered_code__pack
-                     (const Raftoral__Engine__RegisteredCode   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__registered_code__pack_to_buffer
-                     (const Raftoral__Engine__RegisteredCode   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__RegisteredCode *
        raftoral__engine__registered_code__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__registered_code__free_unpacked
-                     (Raftoral__Engine__RegisteredCode *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AnnounceCode methods */
 void   raftoral__engine__announce_code__init
                      (Raftoral__Engine__AnnounceCode         *message);
-size_t raftoral__engine__announce_code__get_packed_size
-                     (const Raftoral__Engine__AnnounceCode   *message);
-size_t raftoral__engine__announce_code__pack
-                     (const Raftoral__Engine__AnnounceCode   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__announce_code__pack_to_buffer
-                     (const Raftoral__Engine__AnnounceCode   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__AnnounceCode *
        raftoral__engine__announce_code__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__announce_code__free_unpacked
-                     (Raftoral__Engine__AnnounceCode *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StoredWorkers methods */
 void   raftoral__engine__stored_workers__init
                      (Raftoral__Engine__StoredWorkers         *message);
-size_t raftoral__engine__stored_workers__get_packed_size
-                     (const Raftoral__Engine__StoredWorkers   *message);
-size_t raftoral__engine__stored_workers__pack
-                     (const Raftoral__Engine__StoredWorkers   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__stored_workers__pack_to_buffer
-                     (const Raftoral__Engine__StoredWorkers   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__StoredWorkers *
        raftoral__engine__stored_workers__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__stored_workers__free_unpacked
-                     (Raftoral__Engine__StoredWorkers *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__QueuedCode methods */
 void   raftoral__engine__queued_code__init
                      (Raftoral__Engine__QueuedCode         *message);
-size_t raftoral__engine__queued_code__get_packed_size
-                     (const Raftoral__Engine__QueuedCode   *message);
-size_t raftoral__engine__queued_code__pack
-                     (const Raftoral__Engine__QueuedCode   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__queued_code__pack_to_buffer
-                     (const Raftoral__Engine__QueuedCode   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__QueuedCode *
        raftoral__engine__queued_code__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__queued_code__free_unpacked
-                     (Raftoral__Engine__QueuedCode *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RegisteredWorker methods */
 void   raftoral__engine__registered_worker__init
                      (Raftoral__Engine__RegisteredWorker         *message);
-size_t raftoral__engine__registered_worker__get_packed_size
-                     (const Raftoral__Engine__RegisteredWorker   *message);
-size_t raftoral__engine__registered_worker__pack
-                     (const Raftoral__Engine__RegisteredWorker   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__registered_worker__pack_to_buffer
-                     (const Raftoral__Engine__RegisteredWorker   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__RegisteredWorker *
        raftoral__engine__registered_worker__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__registered_worker__free_unpacked
-                     (Raftoral__Engine__RegisteredWorker *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RegisterWorker methods */
 void   raftoral__engine__register_worker__init
                      (Raftoral__Engine__RegisterWorker         *message);
-size_t raftoral__engine__register_worker__get_packed_size
-                     (const Raftoral__Engine__RegisterWorker   *message);
-size_t raftoral__engine__register_worker__pack
-                     (const Raftoral__Engine__RegisterWorker   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__register_worker__pack_to_buffer
-                     (const Raftoral__Engine__RegisterWorker   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__RegisterWorker *
        raftoral__engine__register_worker__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__register_worker__free_unpacked
-                     (Raftoral__Engine__RegisterWorker *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__LeadWorkers methods */
 void   raftoral__engine__lead_workers__init
                      (Raftoral__Engine__LeadWorkers         *message);
-size_t raftoral__engine__lead_workers__get_packed_size
-                     (const Raftoral__Engine__LeadWorkers   *message);
-size_t raftoral__engine__lead_workers__pack
-                     (const Raftoral__Engine__LeadWorkers   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__lead_workers__pack_to_buffer
-                     (const Raftoral__Engine__LeadWorkers   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__LeadWorkers *
        raftoral__engine__lead_workers__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__lead_workers__free_unpacked
-                     (Raftoral__Engine__LeadWorkers *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__EndWorker methods */
 void   raftoral__engine__end_worker__init
                      (Raftoral__Engine__EndWorker         *message);
-size_t raftoral__engine__end_worker__get_packed_size
-                     (const Raftoral__Engine__EndWorker   *message);
-size_t raftoral__engine__end_worker__pack
-                     (const Raftoral__Engine__EndWorker   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__end_worker__pack_to_buffer
-                     (const Raftoral__Engine__EndWorker   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__EndWorker *
        raftoral__engine__end_worker__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__end_worker__free_unpacked
-                     (Raftoral__Engine__EndWorker *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ForgetWorker methods */
 void   raftoral__engine__forget_worker__init
                      (Raftoral__Engine__ForgetWorker         *message);
-size_t raftoral__engine__forget_worker__get_packed_size
-                     (const Raftoral__Engine__ForgetWorker   *message);
-size_t raftoral__engine__forget_worker__pack
-                     (const Raftoral__Engine__ForgetWorker   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__forget_worker__pack_to_buffer
-                     (const Raftoral__Engine__ForgetWorker   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ForgetWorker *
        raftoral__engine__forget_worker__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__forget_worker__free_unpacked
-                     (Raftoral__Engine__ForgetWorker *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__MoveRun methods */
 void   raftoral__engine__move_run__init
                      (Raftoral__Engine__MoveRun         *message);
-size_t raftoral__engine__move_run__get_packed_size
-                     (const Raftoral__Engine__MoveRun   *message);
-size_t raftoral__engine__move_run__pack
-                     (const Raftoral__Engine__MoveRun   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__move_run__pack_to_buffer
-                     (const Raftoral__Engine__MoveRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__MoveRun *
        raftoral__engine__move_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__move_run__free_unpacked
-                     (Raftoral__Engine__MoveRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SplitGroup methods */
 void   raftoral__engine__split_group__init
                      (Raftoral__Engine__SplitGroup         *message);
-size_t raftoral__engine__split_group__get_packed_size
-                     (const Raftoral__Engine__SplitGroup   *message);
-size_t raftoral__engine__split_group__pack
-                     (const Raftoral__Engine__SplitGroup   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__split_group__pack_to_buffer
-                     (const Raftoral__Engine__SplitGroup   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__SplitGroup *
        raftoral__engine__split_group__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__split_group__free_unpacked
-                     (Raftoral__Engine__SplitGroup *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__EndSplit methods */
 void   raftoral__engine__end_split__init
                      (Raftoral__Engine__EndSplit         *message);
-size_t raftoral__engine__end_split__get_packed_size
-                     (const Raftoral__Engine__EndSplit   *message);
-size_t raftoral__engine__end_split__pack
-                     (const Raftoral__Engine__EndSplit   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__end_split__pack_to_buffer
-                     (const Raftoral__Engine__EndSplit   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__EndSplit *
        raftoral__engine__end_split__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__end_split__free_unpacked
-                     (Raftoral__Engine__EndSplit *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DropStrays methods */
 void   raftoral__engine__drop_strays__init
                      (Raftoral__Engine__DropStrays         *message);
-size_t raftoral__engine__drop_strays__get_packed_size
-                     (const Raftoral__Engine__DropStrays   *message);
-size_t raftoral__engine__drop_strays__pack
-                     (const Raftoral__Engine__DropStrays   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__drop_strays__pack_to_buffer
-                     (const Raftoral__Engine__DropStrays   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DropStrays *
        raftoral__engine__drop_strays__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__drop_strays__free_unpacked
-                     (Raftoral__Engine__DropStrays *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SplitRecord methods */
 void   raftoral__engine__split_record__init
                      (Raftoral__Engine__SplitRecord         *message);
-size_t raftoral__engine__split_record__get_packed_size
-                     (const Raftoral__Engine__SplitRecord   *message);
-size_t raftoral__engine__split_record__pack
-                     (const Raftoral__Engine__SplitRecord   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__split_record__pack_to_buffer
-                     (const Raftoral__Engine__SplitRecord   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__SplitRecord *
        raftoral__engine__split_record__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__split_record__free_unpacked
-                     (Raftoral__Engine__SplitRecord *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__GroupOrigin methods */
 void   raftoral__engine__group_origin__init
                      (Raftoral__Engine__GroupOrigin         *message);
-size_t raftoral__engine__group_origin__get_packed_size
-                     (const Raftoral__Engine__GroupOrigin   *message);
-size_t raftoral__engine__group_origin__pack
-                     (const Raftoral__Engine__GroupOrigin   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__group_origin__pack_to_buffer
-                     (const Raftoral__Engine__GroupOrigin   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__GroupOrigin *
        raftoral__engine__group_origin__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__group_origin__free_unpacked
-                     (Raftoral__Engine__GroupOrigin *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__NamespaceRecord__DataEntry methods */
 void   raftoral__engine__namespace_record__data_entry__init
                      (Raftoral__Engine__NamespaceRecord__DataEntry         *message);
@@ -5557,2428 +5271,1031 @@ void   raftoral__engine__namespace_record__limits_entry__init
 /* Raftoral__Engine__NamespaceRecord methods */
 void   raftoral__engine__namespace_record__init
                      (Raftoral__Engine__NamespaceRecord         *message);
-size_t raftoral__engine__namespace_record__get_packed_size
-                     (const Raftoral__Engine__NamespaceRecord   *message);
-size_t raftoral__engine__namespace_record__pack
-                     (const Raftoral__Engine__NamespaceRecord   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__namespace_record__pack_to_buffer
-                     (const Raftoral__Engine__NamespaceRecord   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__NamespaceRecord *
        raftoral__engine__namespace_record__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__namespace_record__free_unpacked
-                     (Raftoral__Engine__NamespaceRecord *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ColdStorage methods */
 void   raftoral__engine__cold_storage__init
                      (Raftoral__Engine__ColdStorage         *message);
-size_t raftoral__engine__cold_storage__get_packed_size
-                     (const Raftoral__Engine__ColdStorage   *message);
-size_t raftoral__engine__cold_storage__pack
-                     (const Raftoral__Engine__ColdStorage   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__cold_storage__pack_to_buffer
-                     (const Raftoral__Engine__ColdStorage   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ColdStorage *
        raftoral__engine__cold_storage__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__cold_storage__free_unpacked
-                     (Raftoral__Engine__ColdStorage *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ExpireRuns methods */
 void   raftoral__engine__expire_runs__init
                      (Raftoral__Engine__ExpireRuns         *message);
-size_t raftoral__engine__expire_runs__get_packed_size
-                     (const Raftoral__Engine__ExpireRuns   *message);
-size_t raftoral__engine__expire_runs__pack
-                     (const Raftoral__Engine__ExpireRuns   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__expire_runs__pack_to_buffer
-                     (const Raftoral__Engine__ExpireRuns   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ExpireRuns *
        raftoral__engine__expire_runs__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__expire_runs__free_unpacked
-                     (Raftoral__Engine__ExpireRuns *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RunLimits methods */
 void   raftoral__engine__run_limits__init
                      (Raftoral__Engine__RunLimits         *message);
-size_t raftoral__engine__run_limits__get_packed_size
-                     (const Raftoral__Engine__RunLimits   *message);
-size_t raftoral__engine__run_limits__pack
-                     (const Raftoral__Engine__RunLimits   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__run_limits__pack_to_buffer
-                     (const Raftoral__Engine__RunLimits   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__RunLimits *
        raftoral__engine__run_limits__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__run_limits__free_unpacked
-                     (Raftoral__Engine__RunLimits *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__QueueSettings methods */
 void   raftoral__engine__queue_settings__init
                      (Raftoral__Engine__QueueSettings         *message);
-size_t raftoral__engine__queue_settings__get_packed_size
-                     (const Raftoral__Engine__QueueSettings   *message);
-size_t raftoral__engine__queue_settings__pack
-                     (const Raftoral__Engine__QueueSettings   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__queue_settings__pack_to_buffer
-                     (const Raftoral__Engine__QueueSettings   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__QueueSettings *
        raftoral__engine__queue_settings__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__queue_settings__free_unpacked
-                     (Raftoral__Engine__QueueSettings *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ConfigureQueue methods */
 void   raftoral__engine__configure_queue__init
                      (Raftoral__Engine__ConfigureQueue         *message);
-size_t raftoral__engine__configure_queue__get_packed_size
-                     (const Raftoral__Engine__ConfigureQueue   *message);
-size_t raftoral__engine__configure_queue__pack
-                     (const Raftoral__Engine__ConfigureQueue   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__configure_queue__pack_to_buffer
-                     (const Raftoral__Engine__ConfigureQueue   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ConfigureQueue *
        raftoral__engine__configure_queue__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__configure_queue__free_unpacked
-                     (Raftoral__Engine__ConfigureQueue *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Declaration methods */
 void   raftoral__engine__declaration__init
                      (Raftoral__Engine__Declaration         *message);
-size_t raftoral__engine__declaration__get_packed_size
-                     (const Raftoral__Engine__Declaration   *message);
-size_t raftoral__engine__declaration__pack
-                     (const Raftoral__Engine__Declaration   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__declaration__pack_to_buffer
-                     (const Raftoral__Engine__Declaration   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__Declaration *
        raftoral__engine__declaration__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__declaration__free_unpacked
-                     (Raftoral__Engine__Declaration *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ChangeDeclaration methods */
 void   raftoral__engine__change_declaration__init
                      (Raftoral__Engine__ChangeDeclaration         *message);
-size_t raftoral__engine__change_declaration__get_packed_size
-                     (const Raftoral__Engine__ChangeDeclaration   *message);
-size_t raftoral__engine__change_declaration__pack
-                     (const Raftoral__Engine__ChangeDeclaration   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__change_declaration__pack_to_buffer
-                     (const Raftoral__Engine__ChangeDeclaration   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ChangeDeclaration *
        raftoral__engine__change_declaration__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__change_declaration__free_unpacked
-                     (Raftoral__Engine__ChangeDeclaration *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Slot methods */
 void   raftoral__engine__slot__init
                      (Raftoral__Engine__Slot         *message);
-size_t raftoral__engine__slot__get_packed_size
-                     (const Raftoral__Engine__Slot   *message);
-size_t raftoral__engine__slot__pack
-                     (const Raftoral__Engine__Slot   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__slot__pack_to_buffer
-                     (const Raftoral__Engine__Slot   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__Slot *
        raftoral__engine__slot__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__slot__free_unpacked
-                     (Raftoral__Engine__Slot *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__LingeringAttempt methods */
 void   raftoral__engine__lingering_attempt__init
                      (Raftoral__Engine__LingeringAttempt         *message);
-size_t raftoral__engine__lingering_attempt__get_packed_size
-                     (const Raftoral__Engine__LingeringAttempt   *message);
-size_t raftoral__engine__lingering_attempt__pack
-                     (const Raftoral__Engine__LingeringAttempt   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__lingering_attempt__pack_to_buffer
-                     (const Raftoral__Engine__LingeringAttempt   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__LingeringAttempt *
        raftoral__engine__lingering_attempt__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__lingering_attempt__free_unpacked
-                     (Raftoral__Engine__LingeringAttempt *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SlotLoan methods */
 void   raftoral__engine__slot_loan__init
                      (Raftoral__Engine__SlotLoan         *message);
-size_t raftoral__engine__slot_loan__get_packed_size
-                     (const Raftoral__Engine__SlotLoan   *message);
-size_t raftoral__engine__slot_loan__pack
-                     (const Raftoral__Engine__SlotLoan   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__slot_loan__pack_to_buffer
-                     (const Raftoral__Engine__SlotLoan   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__SlotLoan *
        raftoral__engine__slot_loan__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__slot_loan__free_unpacked
-                     (Raftoral__Engine__SlotLoan *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AdmitRun methods */
 void   raftoral__engine__admit_run__init
                      (Raftoral__Engine__AdmitRun         *message);
-size_t raftoral__engine__admit_run__get_packed_size
-                     (const Raftoral__Engine__AdmitRun   *message);
-size_t raftoral__engine__admit_run__pack
-                     (const Raftoral__Engine__AdmitRun   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__admit_run__pack_to_buffer
-                     (const Raftoral__Engine__AdmitRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__AdmitRun *
        raftoral__engine__admit_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__admit_run__free_unpacked
-                     (Raftoral__Engine__AdmitRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AdmitStep methods */
 void   raftoral__engine__admit_step__init
                      (Raftoral__Engine__AdmitStep         *message);
-size_t raftoral__engine__admit_step__get_packed_size
-                     (const Raftoral__Engine__AdmitStep   *message);
-size_t raftoral__engine__admit_step__pack
-                     (const Raftoral__Engine__AdmitStep   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__admit_step__pack_to_buffer
-                     (const Raftoral__Engine__AdmitStep   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__AdmitStep *
        raftoral__engine__admit_step__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__admit_step__free_unpacked
-                     (Raftoral__Engine__AdmitStep *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__EndCount methods */
 void   raftoral__engine__end_count__init
                      (Raftoral__Engine__EndCount         *message);
-size_t raftoral__engine__end_count__get_packed_size
-                     (const Raftoral__Engine__EndCount   *message);
-size_t raftoral__engine__end_count__pack
-                     (const Raftoral__Engine__EndCount   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__end_count__pack_to_buffer
-                     (const Raftoral__Engine__EndCount   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__EndCount *
        raftoral__engine__end_count__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__end_count__free_unpacked
-                     (Raftoral__Engine__EndCount *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ChangeDeployment methods */
 void   raftoral__engine__change_deployment__init
                      (Raftoral__Engine__ChangeDeployment         *message);
-size_t raftoral__engine__change_deployment__get_packed_size
-                     (const Raftoral__Engine__ChangeDeployment   *message);
-size_t raftoral__engine__change_deployment__pack
-                     (const Raftoral__Engine__ChangeDeployment   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__change_deployment__pack_to_buffer
-                     (const Raftoral__Engine__ChangeDeployment   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ChangeDeployment *
        raftoral__engine__change_deployment__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__change_deployment__free_unpacked
-                     (Raftoral__Engine__ChangeDeployment *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__CopySettings methods */
 void   raftoral__engine__copy_settings__init
                      (Raftoral__Engine__CopySettings         *message);
-size_t raftoral__engine__copy_settings__get_packed_size
-                     (const Raftoral__Engine__CopySettings   *message);
-size_t raftoral__engine__copy_settings__pack
-                     (const Raftoral__Engine__CopySettings   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__copy_settings__pack_to_buffer
-                     (const Raftoral__Engine__CopySettings   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__CopySettings *
        raftoral__engine__copy_settings__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__copy_settings__free_unpacked
-                     (Raftoral__Engine__CopySettings *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__JoinVersion methods */
 void   raftoral__engine__join_version__init
                      (Raftoral__Engine__JoinVersion         *message);
-size_t raftoral__engine__join_version__get_packed_size
-                     (const Raftoral__Engine__JoinVersion   *message);
-size_t raftoral__engine__join_version__pack
-                     (const Raftoral__Engine__JoinVersion   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__join_version__pack_to_buffer
-                     (const Raftoral__Engine__JoinVersion   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__JoinVersion *
        raftoral__engine__join_version__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__join_version__free_unpacked
-                     (Raftoral__Engine__JoinVersion *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ChangeRunOptions methods */
 void   raftoral__engine__change_run_options__init
                      (Raftoral__Engine__ChangeRunOptions         *message);
-size_t raftoral__engine__change_run_options__get_packed_size
-                     (const Raftoral__Engine__ChangeRunOptions   *message);
-size_t raftoral__engine__change_run_options__pack
-                     (const Raftoral__Engine__ChangeRunOptions   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__change_run_options__pack_to_buffer
-                     (const Raftoral__Engine__ChangeRunOptions   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ChangeRunOptions *
        raftoral__engine__change_run_options__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__change_run_options__free_unpacked
-                     (Raftoral__Engine__ChangeRunOptions *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__BatchJob methods */
 void   raftoral__engine__batch_job__init
                      (Raftoral__Engine__BatchJob         *message);
-size_t raftoral__engine__batch_job__get_packed_size
-                     (const Raftoral__Engine__BatchJob   *message);
-size_t raftoral__engine__batch_job__pack
-                     (const Raftoral__Engine__BatchJob   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__batch_job__pack_to_buffer
-                     (const Raftoral__Engine__BatchJob   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__BatchJob *
        raftoral__engine__batch_job__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__batch_job__free_unpacked
-                     (Raftoral__Engine__BatchJob *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__BatchPart methods */
 void   raftoral__engine__batch_part__init
                      (Raftoral__Engine__BatchPart         *message);
-size_t raftoral__engine__batch_part__get_packed_size
-                     (const Raftoral__Engine__BatchPart   *message);
-size_t raftoral__engine__batch_part__pack
-                     (const Raftoral__Engine__BatchPart   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__batch_part__pack_to_buffer
-                     (const Raftoral__Engine__BatchPart   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__BatchPart *
        raftoral__engine__batch_part__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__batch_part__free_unpacked
-                     (Raftoral__Engine__BatchPart *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__BatchProgress methods */
 void   raftoral__engine__batch_progress__init
                      (Raftoral__Engine__BatchProgress         *message);
-size_t raftoral__engine__batch_progress__get_packed_size
-                     (const Raftoral__Engine__BatchProgress   *message);
-size_t raftoral__engine__batch_progress__pack
-                     (const Raftoral__Engine__BatchProgress   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__batch_progress__pack_to_buffer
-                     (const Raftoral__Engine__BatchProgress   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__BatchProgress *
        raftoral__engine__batch_progress__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__batch_progress__free_unpacked
-                     (Raftoral__Engine__BatchProgress *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__BatchVariant methods */
 void   raftoral__engine__batch_variant__init
                      (Raftoral__Engine__BatchVariant         *message);
-size_t raftoral__engine__batch_variant__get_packed_size
-                     (const Raftoral__Engine__BatchVariant   *message);
-size_t raftoral__engine__batch_variant__pack
-                     (const Raftoral__Engine__BatchVariant   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__batch_variant__pack_to_buffer
-                     (const Raftoral__Engine__BatchVariant   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__BatchVariant *
        raftoral__engine__batch_variant__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__batch_variant__free_unpacked
-                     (Raftoral__Engine__BatchVariant *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__BatchSelection methods */
 void   raftoral__engine__batch_selection__init
                      (Raftoral__Engine__BatchSelection         *message);
-size_t raftoral__engine__batch_selection__get_packed_size
-                     (const Raftoral__Engine__BatchSelection   *message);
-size_t raftoral__engine__batch_selection__pack
-                     (const Raftoral__Engine__BatchSelection   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__batch_selection__pack_to_buffer
-                     (const Raftoral__Engine__BatchSelection   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__BatchSelection *
        raftoral__engine__batch_selection__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__batch_selection__free_unpacked
-                     (Raftoral__Engine__BatchSelection *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ConfirmedRuns methods */
 void   raftoral__engine__confirmed_runs__init
                      (Raftoral__Engine__ConfirmedRuns         *message);
-size_t raftoral__engine__confirmed_runs__get_packed_size
-                     (const Raftoral__Engine__ConfirmedRuns   *message);
-size_t raftoral__engine__confirmed_runs__pack
-                     (const Raftoral__Engine__ConfirmedRuns   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__confirmed_runs__pack_to_buffer
-                     (const Raftoral__Engine__ConfirmedRuns   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ConfirmedRuns *
        raftoral__engine__confirmed_runs__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__confirmed_runs__free_unpacked
-                     (Raftoral__Engine__ConfirmedRuns *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StartBatch methods */
 void   raftoral__engine__start_batch__init
                      (Raftoral__Engine__StartBatch         *message);
-size_t raftoral__engine__start_batch__get_packed_size
-                     (const Raftoral__Engine__StartBatch   *message);
-size_t raftoral__engine__start_batch__pack
-                     (const Raftoral__Engine__StartBatch   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__start_batch__pack_to_buffer
-                     (const Raftoral__Engine__StartBatch   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__StartBatch *
        raftoral__engine__start_batch__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__start_batch__free_unpacked
-                     (Raftoral__Engine__StartBatch *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__BatchStep methods */
 void   raftoral__engine__batch_step__init
                      (Raftoral__Engine__BatchStep         *message);
-size_t raftoral__engine__batch_step__get_packed_size
-                     (const Raftoral__Engine__BatchStep   *message);
-size_t raftoral__engine__batch_step__pack
-                     (const Raftoral__Engine__BatchStep   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__batch_step__pack_to_buffer
-                     (const Raftoral__Engine__BatchStep   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__BatchStep *
        raftoral__engine__batch_step__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__batch_step__free_unpacked
-                     (Raftoral__Engine__BatchStep *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__EndBatch methods */
 void   raftoral__engine__end_batch__init
                      (Raftoral__Engine__EndBatch         *message);
-size_t raftoral__engine__end_batch__get_packed_size
-                     (const Raftoral__Engine__EndBatch   *message);
-size_t raftoral__engine__end_batch__pack
-                     (const Raftoral__Engine__EndBatch   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__end_batch__pack_to_buffer
-                     (const Raftoral__Engine__EndBatch   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__EndBatch *
        raftoral__engine__end_batch__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__end_batch__free_unpacked
-                     (Raftoral__Engine__EndBatch *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RegisterNamespace methods */
 void   raftoral__engine__register_namespace__init
                      (Raftoral__Engine__RegisterNamespace         *message);
-size_t raftoral__engine__register_namespace__get_packed_size
-                     (const Raftoral__Engine__RegisterNamespace   *message);
-size_t raftoral__engine__register_namespace__pack
-                     (const Raftoral__Engine__RegisterNamespace   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__register_namespace__pack_to_buffer
-                     (const Raftoral__Engine__RegisterNamespace   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__RegisterNamespace *
        raftoral__engine__register_namespace__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__register_namespace__free_unpacked
-                     (Raftoral__Engine__RegisterNamespace *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ChangeRegistry methods */
 void   raftoral__engine__change_registry__init
                      (Raftoral__Engine__ChangeRegistry         *message);
-size_t raftoral__engine__change_registry__get_packed_size
-                     (const Raftoral__Engine__ChangeRegistry   *message);
-size_t raftoral__engine__change_registry__pack
-                     (const Raftoral__Engine__ChangeRegistry   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__change_registry__pack_to_buffer
-                     (const Raftoral__Engine__ChangeRegistry   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ChangeRegistry *
        raftoral__engine__change_registry__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__change_registry__free_unpacked
-                     (Raftoral__Engine__ChangeRegistry *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__UpdateNamespace__DataEntry methods */
 void   raftoral__engine__update_namespace__data_entry__init
                      (Raftoral__Engine__UpdateNamespace__DataEntry         *message);
 /* Raftoral__Engine__UpdateNamespace methods */
 void   raftoral__engine__update_namespace__init
                      (Raftoral__Engine__UpdateNamespace         *message);
-size_t raftoral__engine__update_namespace__get_packed_size
-                     (const Raftoral__Engine__UpdateNamespace   *message);
-size_t raftoral__engine__update_namespace__pack
-                     (const Raftoral__Engine__UpdateNamespace   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__update_namespace__pack_to_buffer
-                     (const Raftoral__Engine__UpdateNamespace   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__UpdateNamespace *
        raftoral__engine__update_namespace__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__update_namespace__free_unpacked
-                     (Raftoral__Engine__UpdateNamespace *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__LimitNamespace__LimitsEntry methods */
 void   raftoral__engine__limit_namespace__limits_entry__init
                      (Raftoral__Engine__LimitNamespace__LimitsEntry         *message);
 /* Raftoral__Engine__LimitNamespace methods */
 void   raftoral__engine__limit_namespace__init
                      (Raftoral__Engine__LimitNamespace         *message);
-size_t raftoral__engine__limit_namespace__get_packed_size
-                     (const Raftoral__Engine__LimitNamespace   *message);
-size_t raftoral__engine__limit_namespace__pack
-                     (const Raftoral__Engine__LimitNamespace   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__limit_namespace__pack_to_buffer
-                     (const Raftoral__Engine__LimitNamespace   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__LimitNamespace *
        raftoral__engine__limit_namespace__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__limit_namespace__free_unpacked
-                     (Raftoral__Engine__LimitNamespace *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DeleteNamespace methods */
 void   raftoral__engine__delete_namespace__init
                      (Raftoral__Engine__DeleteNamespace         *message);
-size_t raftoral__engine__delete_namespace__get_packed_size
-                     (const Raftoral__Engine__DeleteNamespace   *message);
-size_t raftoral__engine__delete_namespace__pack
-                     (const Raftoral__Engine__DeleteNamespace   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__delete_namespace__pack_to_buffer
-                     (const Raftoral__Engine__DeleteNamespace   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DeleteNamespace *
        raftoral__engine__delete_namespace__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__delete_namespace__free_unpacked
-                     (Raftoral__Engine__DeleteNamespace *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DeleteExecution methods */
 void   raftoral__engine__delete_execution__init
                      (Raftoral__Engine__DeleteExecution         *message);
-size_t raftoral__engine__delete_execution__get_packed_size
-                     (const Raftoral__Engine__DeleteExecution   *message);
-size_t raftoral__engine__delete_execution__pack
-                     (const Raftoral__Engine__DeleteExecution   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__delete_execution__pack_to_buffer
-                     (const Raftoral__Engine__DeleteExecution   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DeleteExecution *
        raftoral__engine__delete_execution__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__delete_execution__free_unpacked
-                     (Raftoral__Engine__DeleteExecution *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ParkFunction methods */
 void   raftoral__engine__park_function__init
                      (Raftoral__Engine__ParkFunction         *message);
-size_t raftoral__engine__park_function__get_packed_size
-                     (const Raftoral__Engine__ParkFunction   *message);
-size_t raftoral__engine__park_function__pack
-                     (const Raftoral__Engine__ParkFunction   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__park_function__pack_to_buffer
-                     (const Raftoral__Engine__ParkFunction   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ParkFunction *
        raftoral__engine__park_function__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__park_function__free_unpacked
-                     (Raftoral__Engine__ParkFunction *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ReportTrouble methods */
 void   raftoral__engine__report_trouble__init
                      (Raftoral__Engine__ReportTrouble         *message);
-size_t raftoral__engine__report_trouble__get_packed_size
-                     (const Raftoral__Engine__ReportTrouble   *message);
-size_t raftoral__engine__report_trouble__pack
-                     (const Raftoral__Engine__ReportTrouble   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__report_trouble__pack_to_buffer
-                     (const Raftoral__Engine__ReportTrouble   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ReportTrouble *
        raftoral__engine__report_trouble__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__report_trouble__free_unpacked
-                     (Raftoral__Engine__ReportTrouble *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ListPosition methods */
 void   raftoral__engine__list_position__init
                      (Raftoral__Engine__ListPosition         *message);
-size_t raftoral__engine__list_position__get_packed_size
-                     (const Raftoral__Engine__ListPosition   *message);
-size_t raftoral__engine__list_position__pack
-                     (const Raftoral__Engine__ListPosition   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__list_position__pack_to_buffer
-                     (const Raftoral__Engine__ListPosition   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ListPosition *
        raftoral__engine__list_position__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__list_position__free_unpacked
-                     (Raftoral__Engine__ListPosition *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ForgetUpdate methods */
 void   raftoral__engine__forget_update__init
                      (Raftoral__Engine__ForgetUpdate         *message);
-size_t raftoral__engine__forget_update__get_packed_size
-                     (const Raftoral__Engine__ForgetUpdate   *message);
-size_t raftoral__engine__forget_update__pack
-                     (const Raftoral__Engine__ForgetUpdate   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__forget_update__pack_to_buffer
-                     (const Raftoral__Engine__ForgetUpdate   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ForgetUpdate *
        raftoral__engine__forget_update__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__forget_update__free_unpacked
-                     (Raftoral__Engine__ForgetUpdate *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__EarlierUpdate methods */
 void   raftoral__engine__earlier_update__init
                      (Raftoral__Engine__EarlierUpdate         *message);
-size_t raftoral__engine__earlier_update__get_packed_size
-                     (const Raftoral__Engine__EarlierUpdate   *message);
-size_t raftoral__engine__earlier_update__pack
-                     (const Raftoral__Engine__EarlierUpdate   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__earlier_update__pack_to_buffer
-                     (const Raftoral__Engine__EarlierUpdate   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__EarlierUpdate *
        raftoral__engine__earlier_update__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__earlier_update__free_unpacked
-                     (Raftoral__Engine__EarlierUpdate *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ChosenIDs methods */
 void   raftoral__engine__chosen_ids__init
                      (Raftoral__Engine__ChosenIDs         *message);
-size_t raftoral__engine__chosen_ids__get_packed_size
-                     (const Raftoral__Engine__ChosenIDs   *message);
-size_t raftoral__engine__chosen_ids__pack
-                     (const Raftoral__Engine__ChosenIDs   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__chosen_ids__pack_to_buffer
-                     (const Raftoral__Engine__ChosenIDs   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ChosenIDs *
        raftoral__engine__chosen_ids__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__chosen_ids__free_unpacked
-                     (Raftoral__Engine__ChosenIDs *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__EarlierIDs methods */
 void   raftoral__engine__earlier_ids__init
                      (Raftoral__Engine__EarlierIDs         *message);
-size_t raftoral__engine__earlier_ids__get_packed_size
-                     (const Raftoral__Engine__EarlierIDs   *message);
-size_t raftoral__engine__earlier_ids__pack
-                     (const Raftoral__Engine__EarlierIDs   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__earlier_ids__pack_to_buffer
-                     (const Raftoral__Engine__EarlierIDs   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__EarlierIDs *
        raftoral__engine__earlier_ids__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__earlier_ids__free_unpacked
-                     (Raftoral__Engine__EarlierIDs *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StartDigest methods */
 void   raftoral__engine__start_digest__init
                      (Raftoral__Engine__StartDigest         *message);
-size_t raftoral__engine__start_digest__get_packed_size
-                     (const Raftoral__Engine__StartDigest   *message);
-size_t raftoral__engine__start_digest__pack
-                     (const Raftoral__Engine__StartDigest   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__start_digest__pack_to_buffer
-                     (const Raftoral__Engine__StartDigest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__StartDigest *
        raftoral__engine__start_digest__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__start_digest__free_unpacked
-                     (Raftoral__Engine__StartDigest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__UpdateExecution methods */
 void   raftoral__engine__update_execution__init
                      (Raftoral__Engine__UpdateExecution         *message);
-size_t raftoral__engine__update_execution__get_packed_size
-                     (const Raftoral__Engine__UpdateExecution   *message);
-size_t raftoral__engine__update_execution__pack
-                     (const Raftoral__Engine__UpdateExecution   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__update_execution__pack_to_buffer
-                     (const Raftoral__Engine__UpdateExecution   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__UpdateExecution *
        raftoral__engine__update_execution__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__update_execution__free_unpacked
-                     (Raftoral__Engine__UpdateExecution *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ResetExecution__LastChildRunsEntry methods */
 void   raftoral__engine__reset_execution__last_child_runs_entry__init
                      (Raftoral__Engine__ResetExecution__LastChildRunsEntry         *message);
 /* Raftoral__Engine__ResetExecution methods */
 void   raftoral__engine__reset_execution__init
                      (Raftoral__Engine__ResetExecution         *message);
-size_t raftoral__engine__reset_execution__get_packed_size
-                     (const Raftoral__Engine__ResetExecution   *message);
-size_t raftoral__engine__reset_execution__pack
-                     (const Raftoral__Engine__ResetExecution   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__reset_execution__pack_to_buffer
-                     (const Raftoral__Engine__ResetExecution   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ResetExecution *
        raftoral__engine__reset_execution__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__reset_execution__free_unpacked
-                     (Raftoral__Engine__ResetExecution *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Repair methods */
 void   raftoral__engine__repair__init
                      (Raftoral__Engine__Repair         *message);
-size_t raftoral__engine__repair__get_packed_size
-                     (const Raftoral__Engine__Repair   *message);
-size_t raftoral__engine__repair__pack
-                     (const Raftoral__Engine__Repair   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__repair__pack_to_buffer
-                     (const Raftoral__Engine__Repair   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__Repair *
        raftoral__engine__repair__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__repair__free_unpacked
-                     (Raftoral__Engine__Repair *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DismissFailure methods */
 void   raftoral__engine__dismiss_failure__init
                      (Raftoral__Engine__DismissFailure         *message);
-size_t raftoral__engine__dismiss_failure__get_packed_size
-                     (const Raftoral__Engine__DismissFailure   *message);
-size_t raftoral__engine__dismiss_failure__pack
-                     (const Raftoral__Engine__DismissFailure   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__dismiss_failure__pack_to_buffer
-                     (const Raftoral__Engine__DismissFailure   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DismissFailure *
        raftoral__engine__dismiss_failure__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__dismiss_failure__free_unpacked
-                     (Raftoral__Engine__DismissFailure *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__JudgeFailure methods */
 void   raftoral__engine__judge_failure__init
                      (Raftoral__Engine__JudgeFailure         *message);
-size_t raftoral__engine__judge_failure__get_packed_size
-                     (const Raftoral__Engine__JudgeFailure   *message);
-size_t raftoral__engine__judge_failure__pack
-                     (const Raftoral__Engine__JudgeFailure   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__judge_failure__pack_to_buffer
-                     (const Raftoral__Engine__JudgeFailure   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__JudgeFailure *
        raftoral__engine__judge_failure__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__judge_failure__free_unpacked
-                     (Raftoral__Engine__JudgeFailure *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Origin methods */
 void   raftoral__engine__origin__init
                      (Raftoral__Engine__Origin         *message);
-size_t raftoral__engine__origin__get_packed_size
-                     (const Raftoral__Engine__Origin   *message);
-size_t raftoral__engine__origin__pack
-                     (const Raftoral__Engine__Origin   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__origin__pack_to_buffer
-                     (const Raftoral__Engine__Origin   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__Origin *
        raftoral__engine__origin__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__origin__free_unpacked
-                     (Raftoral__Engine__Origin *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__LateOperation methods */
 void   raftoral__engine__late_operation__init
                      (Raftoral__Engine__LateOperation         *message);
-size_t raftoral__engine__late_operation__get_packed_size
-                     (const Raftoral__Engine__LateOperation   *message);
-size_t raftoral__engine__late_operation__pack
-                     (const Raftoral__Engine__LateOperation   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__late_operation__pack_to_buffer
-                     (const Raftoral__Engine__LateOperation   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__LateOperation *
        raftoral__engine__late_operation__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__late_operation__free_unpacked
-                     (Raftoral__Engine__LateOperation *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__FailedActivity methods */
 void   raftoral__engine__failed_activity__init
                      (Raftoral__Engine__FailedActivity         *message);
-size_t raftoral__engine__failed_activity__get_packed_size
-                     (const Raftoral__Engine__FailedActivity   *message);
-size_t raftoral__engine__failed_activity__pack
-                     (const Raftoral__Engine__FailedActivity   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__failed_activity__pack_to_buffer
-                     (const Raftoral__Engine__FailedActivity   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__FailedActivity *
        raftoral__engine__failed_activity__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__failed_activity__free_unpacked
-                     (Raftoral__Engine__FailedActivity *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ResetPiece methods */
 void   raftoral__engine__reset_piece__init
                      (Raftoral__Engine__ResetPiece         *message);
-size_t raftoral__engine__reset_piece__get_packed_size
-                     (const Raftoral__Engine__ResetPiece   *message);
-size_t raftoral__engine__reset_piece__pack
-                     (const Raftoral__Engine__ResetPiece   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__reset_piece__pack_to_buffer
-                     (const Raftoral__Engine__ResetPiece   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ResetPiece *
        raftoral__engine__reset_piece__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__reset_piece__free_unpacked
-                     (Raftoral__Engine__ResetPiece *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ForgottenRuns methods */
 void   raftoral__engine__forgotten_runs__init
                      (Raftoral__Engine__ForgottenRuns         *message);
-size_t raftoral__engine__forgotten_runs__get_packed_size
-                     (const Raftoral__Engine__ForgottenRuns   *message);
-size_t raftoral__engine__forgotten_runs__pack
-                     (const Raftoral__Engine__ForgottenRuns   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__forgotten_runs__pack_to_buffer
-                     (const Raftoral__Engine__ForgottenRuns   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ForgottenRuns *
        raftoral__engine__forgotten_runs__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__forgotten_runs__free_unpacked
-                     (Raftoral__Engine__ForgottenRuns *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ForgottenRun methods */
 void   raftoral__engine__forgotten_run__init
                      (Raftoral__Engine__ForgottenRun         *message);
-size_t raftoral__engine__forgotten_run__get_packed_size
-                     (const Raftoral__Engine__ForgottenRun   *message);
-size_t raftoral__engine__forgotten_run__pack
-                     (const Raftoral__Engine__ForgottenRun   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__forgotten_run__pack_to_buffer
-                     (const Raftoral__Engine__ForgottenRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ForgottenRun *
        raftoral__engine__forgotten_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__forgotten_run__free_unpacked
-                     (Raftoral__Engine__ForgottenRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ResetStickyQueue methods */
 void   raftoral__engine__reset_sticky_queue__init
                      (Raftoral__Engine__ResetStickyQueue         *message);
-size_t raftoral__engine__reset_sticky_queue__get_packed_size
-                     (const Raftoral__Engine__ResetStickyQueue   *message);
-size_t raftoral__engine__reset_sticky_queue__pack
-                     (const Raftoral__Engine__ResetStickyQueue   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__reset_sticky_queue__pack_to_buffer
-                     (const Raftoral__Engine__ResetStickyQueue   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ResetStickyQueue *
        raftoral__engine__reset_sticky_queue__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__reset_sticky_queue__free_unpacked
-                     (Raftoral__Engine__ResetStickyQueue *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PauseActivity methods */
 void   raftoral__engine__pause_activity__init
                      (Raftoral__Engine__PauseActivity         *message);
-size_t raftoral__engine__pause_activity__get_packed_size
-                     (const Raftoral__Engine__PauseActivity   *message);
-size_t raftoral__engine__pause_activity__pack
-                     (const Raftoral__Engine__PauseActivity   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__pause_activity__pack_to_buffer
-                     (const Raftoral__Engine__PauseActivity   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__PauseActivity *
        raftoral__engine__pause_activity__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__pause_activity__free_unpacked
-                     (Raftoral__Engine__PauseActivity *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__UnpauseActivity methods */
 void   raftoral__engine__unpause_activity__init
                      (Raftoral__Engine__UnpauseActivity         *message);
-size_t raftoral__engine__unpause_activity__get_packed_size
-                     (const Raftoral__Engine__UnpauseActivity   *message);
-size_t raftoral__engine__unpause_activity__pack
-                     (const Raftoral__Engine__UnpauseActivity   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__unpause_activity__pack_to_buffer
-                     (const Raftoral__Engine__UnpauseActivity   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__UnpauseActivity *
        raftoral__engine__unpause_activity__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__unpause_activity__free_unpacked
-                     (Raftoral__Engine__UnpauseActivity *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ResetActivity methods */
 void   raftoral__engine__reset_activity__init
                      (Raftoral__Engine__ResetActivity         *message);
-size_t raftoral__engine__reset_activity__get_packed_size
-                     (const Raftoral__Engine__ResetActivity   *message);
-size_t raftoral__engine__reset_activity__pack
-                     (const Raftoral__Engine__ResetActivity   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__reset_activity__pack_to_buffer
-                     (const Raftoral__Engine__ResetActivity   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ResetActivity *
        raftoral__engine__reset_activity__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__reset_activity__free_unpacked
-                     (Raftoral__Engine__ResetActivity *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ChangeActivityOptions methods */
 void   raftoral__engine__change_activity_options__init
                      (Raftoral__Engine__ChangeActivityOptions         *message);
-size_t raftoral__engine__change_activity_options__get_packed_size
-                     (const Raftoral__Engine__ChangeActivityOptions   *message);
-size_t raftoral__engine__change_activity_options__pack
-                     (const Raftoral__Engine__ChangeActivityOptions   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__change_activity_options__pack_to_buffer
-                     (const Raftoral__Engine__ChangeActivityOptions   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ChangeActivityOptions *
        raftoral__engine__change_activity_options__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__change_activity_options__free_unpacked
-                     (Raftoral__Engine__ChangeActivityOptions *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SignalExecution methods */
 void   raftoral__engine__signal_execution__init
                      (Raftoral__Engine__SignalExecution         *message);
-size_t raftoral__engine__signal_execution__get_packed_size
-                     (const Raftoral__Engine__SignalExecution   *message);
-size_t raftoral__engine__signal_execution__pack
-                     (const Raftoral__Engine__SignalExecution   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__signal_execution__pack_to_buffer
-                     (const Raftoral__Engine__SignalExecution   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__SignalExecution *
        raftoral__engine__signal_execution__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__signal_execution__free_unpacked
-                     (Raftoral__Engine__SignalExecution *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__CancelExecution methods */
 void   raftoral__engine__cancel_execution__init
                      (Raftoral__Engine__CancelExecution         *message);
-size_t raftoral__engine__cancel_execution__get_packed_size
-                     (const Raftoral__Engine__CancelExecution   *message);
-size_t raftoral__engine__cancel_execution__pack
-                     (const Raftoral__Engine__CancelExecution   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__cancel_execution__pack_to_buffer
-                     (const Raftoral__Engine__CancelExecution   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__CancelExecution *
        raftoral__engine__cancel_execution__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__cancel_execution__free_unpacked
-                     (Raftoral__Engine__CancelExecution *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__TerminateExecution methods */
 void   raftoral__engine__terminate_execution__init
                      (Raftoral__Engine__TerminateExecution         *message);
-size_t raftoral__engine__terminate_execution__get_packed_size
-                     (const Raftoral__Engine__TerminateExecution   *message);
-size_t raftoral__engine__terminate_execution__pack
-                     (const Raftoral__Engine__TerminateExecution   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__terminate_execution__pack_to_buffer
-                     (const Raftoral__Engine__TerminateExecution   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__TerminateExecution *
        raftoral__engine__terminate_execution__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__terminate_execution__free_unpacked
-                     (Raftoral__Engine__TerminateExecution *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PauseExecution methods */
 void   raftoral__engine__pause_execution__init
                      (Raftoral__Engine__PauseExecution         *message);
-size_t raftoral__engine__pause_execution__get_packed_size
-                     (const Raftoral__Engine__PauseExecution   *message);
-size_t raftoral__engine__pause_execution__pack
-                     (const Raftoral__Engine__PauseExecution   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__pause_execution__pack_to_buffer
-                     (const Raftoral__Engine__PauseExecution   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__PauseExecution *
        raftoral__engine__pause_execution__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__pause_execution__free_unpacked
-                     (Raftoral__Engine__PauseExecution *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__UnpauseExecution methods */
 void   raftoral__engine__unpause_execution__init
                      (Raftoral__Engine__UnpauseExecution         *message);
-size_t raftoral__engine__unpause_execution__get_packed_size
-                     (const Raftoral__Engine__UnpauseExecution   *message);
-size_t raftoral__engine__unpause_execution__pack
-                     (const Raftoral__Engine__UnpauseExecution   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__unpause_execution__pack_to_buffer
-                     (const Raftoral__Engine__UnpauseExecution   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__UnpauseExecution *
        raftoral__engine__unpause_execution__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__unpause_execution__free_unpacked
-                     (Raftoral__Engine__UnpauseExecution *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StartTask methods */
 void   raftoral__engine__start_task__init
                      (Raftoral__Engine__StartTask         *message);
-size_t raftoral__engine__start_task__get_packed_size
-                     (const Raftoral__Engine__StartTask   *message);
-size_t raftoral__engine__start_task__pack
-                     (const Raftoral__Engine__StartTask   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__start_task__pack_to_buffer
-                     (const Raftoral__Engine__StartTask   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__StartTask *
        raftoral__engine__start_task__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__start_task__free_unpacked
-                     (Raftoral__Engine__StartTask *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ReturnTask methods */
 void   raftoral__engine__return_task__init
                      (Raftoral__Engine__ReturnTask         *message);
-size_t raftoral__engine__return_task__get_packed_size
-                     (const Raftoral__Engine__ReturnTask   *message);
-size_t raftoral__engine__return_task__pack
-                     (const Raftoral__Engine__ReturnTask   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__return_task__pack_to_buffer
-                     (const Raftoral__Engine__ReturnTask   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ReturnTask *
        raftoral__engine__return_task__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__return_task__free_unpacked
-                     (Raftoral__Engine__ReturnTask *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ReclaimTask methods */
 void   raftoral__engine__reclaim_task__init
                      (Raftoral__Engine__ReclaimTask         *message);
-size_t raftoral__engine__reclaim_task__get_packed_size
-                     (const Raftoral__Engine__ReclaimTask   *message);
-size_t raftoral__engine__reclaim_task__pack
-                     (const Raftoral__Engine__ReclaimTask   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__reclaim_task__pack_to_buffer
-                     (const Raftoral__Engine__ReclaimTask   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ReclaimTask *
        raftoral__engine__reclaim_task__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__reclaim_task__free_unpacked
-                     (Raftoral__Engine__ReclaimTask *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__CompleteWorkflowTask methods */
 void   raftoral__engine__complete_workflow_task__init
                      (Raftoral__Engine__CompleteWorkflowTask         *message);
-size_t raftoral__engine__complete_workflow_task__get_packed_size
-                     (const Raftoral__Engine__CompleteWorkflowTask   *message);
-size_t raftoral__engine__complete_workflow_task__pack
-                     (const Raftoral__Engine__CompleteWorkflowTask   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__complete_workflow_task__pack_to_buffer
-                     (const Raftoral__Engine__CompleteWorkflowTask   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__CompleteWorkflowTask *
        raftoral__engine__complete_workflow_task__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__complete_workflow_task__free_unpacked
-                     (Raftoral__Engine__CompleteWorkflowTask *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ChildFunction methods */
 void   raftoral__engine__child_function__init
                      (Raftoral__Engine__ChildFunction         *message);
-size_t raftoral__engine__child_function__get_packed_size
-                     (const Raftoral__Engine__ChildFunction   *message);
-size_t raftoral__engine__child_function__pack
-                     (const Raftoral__Engine__ChildFunction   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__child_function__pack_to_buffer
-                     (const Raftoral__Engine__ChildFunction   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ChildFunction *
        raftoral__engine__child_function__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__child_function__free_unpacked
-                     (Raftoral__Engine__ChildFunction *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__FailWorkflowTask methods */
 void   raftoral__engine__fail_workflow_task__init
                      (Raftoral__Engine__FailWorkflowTask         *message);
-size_t raftoral__engine__fail_workflow_task__get_packed_size
-                     (const Raftoral__Engine__FailWorkflowTask   *message);
-size_t raftoral__engine__fail_workflow_task__pack
-                     (const Raftoral__Engine__FailWorkflowTask   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__fail_workflow_task__pack_to_buffer
-                     (const Raftoral__Engine__FailWorkflowTask   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__FailWorkflowTask *
        raftoral__engine__fail_workflow_task__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__fail_workflow_task__free_unpacked
-                     (Raftoral__Engine__FailWorkflowTask *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StartActivity methods */
 void   raftoral__engine__start_activity__init
                      (Raftoral__Engine__StartActivity         *message);
-size_t raftoral__engine__start_activity__get_packed_size
-                     (const Raftoral__Engine__StartActivity   *message);
-size_t raftoral__engine__start_activity__pack
-                     (const Raftoral__Engine__StartActivity   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__start_activity__pack_to_buffer
-                     (const Raftoral__Engine__StartActivity   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__StartActivity *
        raftoral__engine__start_activity__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__start_activity__free_unpacked
-                     (Raftoral__Engine__StartActivity *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ReturnActivity methods */
 void   raftoral__engine__return_activity__init
                      (Raftoral__Engine__ReturnActivity         *message);
-size_t raftoral__engine__return_activity__get_packed_size
-                     (const Raftoral__Engine__ReturnActivity   *message);
-size_t raftoral__engine__return_activity__pack
-                     (const Raftoral__Engine__ReturnActivity   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__return_activity__pack_to_buffer
-                     (const Raftoral__Engine__ReturnActivity   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ReturnActivity *
        raftoral__engine__return_activity__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__return_activity__free_unpacked
-                     (Raftoral__Engine__ReturnActivity *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ActivityTarget methods */
 void   raftoral__engine__activity_target__init
                      (Raftoral__Engine__ActivityTarget         *message);
-size_t raftoral__engine__activity_target__get_packed_size
-                     (const Raftoral__Engine__ActivityTarget   *message);
-size_t raftoral__engine__activity_target__pack
-                     (const Raftoral__Engine__ActivityTarget   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__activity_target__pack_to_buffer
-                     (const Raftoral__Engine__ActivityTarget   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ActivityTarget *
        raftoral__engine__activity_target__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__activity_target__free_unpacked
-                     (Raftoral__Engine__ActivityTarget *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__EndActivity methods */
 void   raftoral__engine__end_activity__init
                      (Raftoral__Engine__EndActivity         *message);
-size_t raftoral__engine__end_activity__get_packed_size
-                     (const Raftoral__Engine__EndActivity   *message);
-size_t raftoral__engine__end_activity__pack
-                     (const Raftoral__Engine__EndActivity   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__end_activity__pack_to_buffer
-                     (const Raftoral__Engine__EndActivity   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__EndActivity *
        raftoral__engine__end_activity__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__end_activity__free_unpacked
-                     (Raftoral__Engine__EndActivity *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__FinishStep methods */
 void   raftoral__engine__finish_step__init
                      (Raftoral__Engine__FinishStep         *message);
-size_t raftoral__engine__finish_step__get_packed_size
-                     (const Raftoral__Engine__FinishStep   *message);
-size_t raftoral__engine__finish_step__pack
-                     (const Raftoral__Engine__FinishStep   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__finish_step__pack_to_buffer
-                     (const Raftoral__Engine__FinishStep   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__FinishStep *
        raftoral__engine__finish_step__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__finish_step__free_unpacked
-                     (Raftoral__Engine__FinishStep *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DecidedStep methods */
 void   raftoral__engine__decided_step__init
                      (Raftoral__Engine__DecidedStep         *message);
-size_t raftoral__engine__decided_step__get_packed_size
-                     (const Raftoral__Engine__DecidedStep   *message);
-size_t raftoral__engine__decided_step__pack
-                     (const Raftoral__Engine__DecidedStep   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__decided_step__pack_to_buffer
-                     (const Raftoral__Engine__DecidedStep   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DecidedStep *
        raftoral__engine__decided_step__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__decided_step__free_unpacked
-                     (Raftoral__Engine__DecidedStep *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__GrantKey methods */
 void   raftoral__engine__grant_key__init
                      (Raftoral__Engine__GrantKey         *message);
-size_t raftoral__engine__grant_key__get_packed_size
-                     (const Raftoral__Engine__GrantKey   *message);
-size_t raftoral__engine__grant_key__pack
-                     (const Raftoral__Engine__GrantKey   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__grant_key__pack_to_buffer
-                     (const Raftoral__Engine__GrantKey   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__GrantKey *
        raftoral__engine__grant_key__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__grant_key__free_unpacked
-                     (Raftoral__Engine__GrantKey *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DeleteObject methods */
 void   raftoral__engine__delete_object__init
                      (Raftoral__Engine__DeleteObject         *message);
-size_t raftoral__engine__delete_object__get_packed_size
-                     (const Raftoral__Engine__DeleteObject   *message);
-size_t raftoral__engine__delete_object__pack
-                     (const Raftoral__Engine__DeleteObject   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__delete_object__pack_to_buffer
-                     (const Raftoral__Engine__DeleteObject   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DeleteObject *
        raftoral__engine__delete_object__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__delete_object__free_unpacked
-                     (Raftoral__Engine__DeleteObject *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__CorrectObject methods */
 void   raftoral__engine__correct_object__init
                      (Raftoral__Engine__CorrectObject         *message);
-size_t raftoral__engine__correct_object__get_packed_size
-                     (const Raftoral__Engine__CorrectObject   *message);
-size_t raftoral__engine__correct_object__pack
-                     (const Raftoral__Engine__CorrectObject   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__correct_object__pack_to_buffer
-                     (const Raftoral__Engine__CorrectObject   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__CorrectObject *
        raftoral__engine__correct_object__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__correct_object__free_unpacked
-                     (Raftoral__Engine__CorrectObject *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DecideObjects methods */
 void   raftoral__engine__decide_objects__init
                      (Raftoral__Engine__DecideObjects         *message);
-size_t raftoral__engine__decide_objects__get_packed_size
-                     (const Raftoral__Engine__DecideObjects   *message);
-size_t raftoral__engine__decide_objects__pack
-                     (const Raftoral__Engine__DecideObjects   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__decide_objects__pack_to_buffer
-                     (const Raftoral__Engine__DecideObjects   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DecideObjects *
        raftoral__engine__decide_objects__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__decide_objects__free_unpacked
-                     (Raftoral__Engine__DecideObjects *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ObjectCall methods */
 void   raftoral__engine__object_call__init
                      (Raftoral__Engine__ObjectCall         *message);
-size_t raftoral__engine__object_call__get_packed_size
-                     (const Raftoral__Engine__ObjectCall   *message);
-size_t raftoral__engine__object_call__pack
-                     (const Raftoral__Engine__ObjectCall   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__object_call__pack_to_buffer
-                     (const Raftoral__Engine__ObjectCall   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ObjectCall *
        raftoral__engine__object_call__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__object_call__free_unpacked
-                     (Raftoral__Engine__ObjectCall *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SagaMark methods */
 void   raftoral__engine__saga_mark__init
                      (Raftoral__Engine__SagaMark         *message);
-size_t raftoral__engine__saga_mark__get_packed_size
-                     (const Raftoral__Engine__SagaMark   *message);
-size_t raftoral__engine__saga_mark__pack
-                     (const Raftoral__Engine__SagaMark   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__saga_mark__pack_to_buffer
-                     (const Raftoral__Engine__SagaMark   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__SagaMark *
        raftoral__engine__saga_mark__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__saga_mark__free_unpacked
-                     (Raftoral__Engine__SagaMark *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__MadeCalls methods */
 void   raftoral__engine__made_calls__init
                      (Raftoral__Engine__MadeCalls         *message);
-size_t raftoral__engine__made_calls__get_packed_size
-                     (const Raftoral__Engine__MadeCalls   *message);
-size_t raftoral__engine__made_calls__pack
-                     (const Raftoral__Engine__MadeCalls   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__made_calls__pack_to_buffer
-                     (const Raftoral__Engine__MadeCalls   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__MadeCalls *
        raftoral__engine__made_calls__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__made_calls__free_unpacked
-                     (Raftoral__Engine__MadeCalls *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StoredObject methods */
 void   raftoral__engine__stored_object__init
                      (Raftoral__Engine__StoredObject         *message);
-size_t raftoral__engine__stored_object__get_packed_size
-                     (const Raftoral__Engine__StoredObject   *message);
-size_t raftoral__engine__stored_object__pack
-                     (const Raftoral__Engine__StoredObject   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__stored_object__pack_to_buffer
-                     (const Raftoral__Engine__StoredObject   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__StoredObject *
        raftoral__engine__stored_object__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__stored_object__free_unpacked
-                     (Raftoral__Engine__StoredObject *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Heartbeat methods */
 void   raftoral__engine__heartbeat__init
                      (Raftoral__Engine__Heartbeat         *message);
-size_t raftoral__engine__heartbeat__get_packed_size
-                     (const Raftoral__Engine__Heartbeat   *message);
-size_t raftoral__engine__heartbeat__pack
-                     (const Raftoral__Engine__Heartbeat   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__heartbeat__pack_to_buffer
-                     (const Raftoral__Engine__Heartbeat   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__Heartbeat *
        raftoral__engine__heartbeat__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__heartbeat__free_unpacked
-                     (Raftoral__Engine__Heartbeat *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AdvanceExecution methods */
 void   raftoral__engine__advance_execution__init
                      (Raftoral__Engine__AdvanceExecution         *message);
-size_t raftoral__engine__advance_execution__get_packed_size
-                     (const Raftoral__Engine__AdvanceExecution   *message);
-size_t raftoral__engine__advance_execution__pack
-                     (const Raftoral__Engine__AdvanceExecution   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__advance_execution__pack_to_buffer
-                     (const Raftoral__Engine__AdvanceExecution   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__AdvanceExecution *
        raftoral__engine__advance_execution__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__advance_execution__free_unpacked
-                     (Raftoral__Engine__AdvanceExecution *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Presence methods */
 void   raftoral__engine__presence__init
                      (Raftoral__Engine__Presence         *message);
-size_t raftoral__engine__presence__get_packed_size
-                     (const Raftoral__Engine__Presence   *message);
-size_t raftoral__engine__presence__pack
-                     (const Raftoral__Engine__Presence   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__presence__pack_to_buffer
-                     (const Raftoral__Engine__Presence   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__Presence *
        raftoral__engine__presence__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__presence__free_unpacked
-                     (Raftoral__Engine__Presence *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ChangeSearchAttributes__AddedEntry methods */
 void   raftoral__engine__change_search_attributes__added_entry__init
                      (Raftoral__Engine__ChangeSearchAttributes__AddedEntry         *message);
 /* Raftoral__Engine__ChangeSearchAttributes methods */
 void   raftoral__engine__change_search_attributes__init
                      (Raftoral__Engine__ChangeSearchAttributes         *message);
-size_t raftoral__engine__change_search_attributes__get_packed_size
-                     (const Raftoral__Engine__ChangeSearchAttributes   *message);
-size_t raftoral__engine__change_search_attributes__pack
-                     (const Raftoral__Engine__ChangeSearchAttributes   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__change_search_attributes__pack_to_buffer
-                     (const Raftoral__Engine__ChangeSearchAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ChangeSearchAttributes *
        raftoral__engine__change_search_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__change_search_attributes__free_unpacked
-                     (Raftoral__Engine__ChangeSearchAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__HistoryPosition methods */
 void   raftoral__engine__history_position__init
                      (Raftoral__Engine__HistoryPosition         *message);
-size_t raftoral__engine__history_position__get_packed_size
-                     (const Raftoral__Engine__HistoryPosition   *message);
-size_t raftoral__engine__history_position__pack
-                     (const Raftoral__Engine__HistoryPosition   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__history_position__pack_to_buffer
-                     (const Raftoral__Engine__HistoryPosition   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__HistoryPosition *
        raftoral__engine__history_position__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__history_position__free_unpacked
-                     (Raftoral__Engine__HistoryPosition *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ExecutionState methods */
 void   raftoral__engine__execution_state__init
                      (Raftoral__Engine__ExecutionState         *message);
-size_t raftoral__engine__execution_state__get_packed_size
-                     (const Raftoral__Engine__ExecutionState   *message);
-size_t raftoral__engine__execution_state__pack
-                     (const Raftoral__Engine__ExecutionState   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__execution_state__pack_to_buffer
-                     (const Raftoral__Engine__ExecutionState   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ExecutionState *
        raftoral__engine__execution_state__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__execution_state__free_unpacked
-                     (Raftoral__Engine__ExecutionState *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RunTimeout methods */
 void   raftoral__engine__run_timeout__init
                      (Raftoral__Engine__RunTimeout         *message);
-size_t raftoral__engine__run_timeout__get_packed_size
-                     (const Raftoral__Engine__RunTimeout   *message);
-size_t raftoral__engine__run_timeout__pack
-                     (const Raftoral__Engine__RunTimeout   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__run_timeout__pack_to_buffer
-                     (const Raftoral__Engine__RunTimeout   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__RunTimeout *
        raftoral__engine__run_timeout__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__run_timeout__free_unpacked
-                     (Raftoral__Engine__RunTimeout *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Trouble methods */
 void   raftoral__engine__trouble__init
                      (Raftoral__Engine__Trouble         *message);
-size_t raftoral__engine__trouble__get_packed_size
-                     (const Raftoral__Engine__Trouble   *message);
-size_t raftoral__engine__trouble__pack
-                     (const Raftoral__Engine__Trouble   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__trouble__pack_to_buffer
-                     (const Raftoral__Engine__Trouble   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__Trouble *
        raftoral__engine__trouble__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__trouble__free_unpacked
-                     (Raftoral__Engine__Trouble *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__WorkflowPause methods */
 void   raftoral__engine__workflow_pause__init
                      (Raftoral__Engine__WorkflowPause         *message);
-size_t raftoral__engine__workflow_pause__get_packed_size
-                     (const Raftoral__Engine__WorkflowPause   *message);
-size_t raftoral__engine__workflow_pause__pack
-                     (const Raftoral__Engine__WorkflowPause   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__workflow_pause__pack_to_buffer
-                     (const Raftoral__Engine__WorkflowPause   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__WorkflowPause *
        raftoral__engine__workflow_pause__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__workflow_pause__free_unpacked
-                     (Raftoral__Engine__WorkflowPause *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AttachedRequest methods */
 void   raftoral__engine__attached_request__init
                      (Raftoral__Engine__AttachedRequest         *message);
-size_t raftoral__engine__attached_request__get_packed_size
-                     (const Raftoral__Engine__AttachedRequest   *message);
-size_t raftoral__engine__attached_request__pack
-                     (const Raftoral__Engine__AttachedRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__attached_request__pack_to_buffer
-                     (const Raftoral__Engine__AttachedRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__AttachedRequest *
        raftoral__engine__attached_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__attached_request__free_unpacked
-                     (Raftoral__Engine__AttachedRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__FunctionState methods */
 void   raftoral__engine__function_state__init
                      (Raftoral__Engine__FunctionState         *message);
-size_t raftoral__engine__function_state__get_packed_size
-                     (const Raftoral__Engine__FunctionState   *message);
-size_t raftoral__engine__function_state__pack
-                     (const Raftoral__Engine__FunctionState   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__function_state__pack_to_buffer
-                     (const Raftoral__Engine__FunctionState   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__FunctionState *
        raftoral__engine__function_state__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__function_state__free_unpacked
-                     (Raftoral__Engine__FunctionState *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__OpenSwiftStep methods */
 void   raftoral__engine__open_swift_step__init
                      (Raftoral__Engine__OpenSwiftStep         *message);
-size_t raftoral__engine__open_swift_step__get_packed_size
-                     (const Raftoral__Engine__OpenSwiftStep   *message);
-size_t raftoral__engine__open_swift_step__pack
-                     (const Raftoral__Engine__OpenSwiftStep   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__open_swift_step__pack_to_buffer
-                     (const Raftoral__Engine__OpenSwiftStep   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__OpenSwiftStep *
        raftoral__engine__open_swift_step__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__open_swift_step__free_unpacked
-                     (Raftoral__Engine__OpenSwiftStep *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StepSlotRequest methods */
 void   raftoral__engine__step_slot_request__init
                      (Raftoral__Engine__StepSlotRequest         *message);
-size_t raftoral__engine__step_slot_request__get_packed_size
-                     (const Raftoral__Engine__StepSlotRequest   *message);
-size_t raftoral__engine__step_slot_request__pack
-                     (const Raftoral__Engine__StepSlotRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__step_slot_request__pack_to_buffer
-                     (const Raftoral__Engine__StepSlotRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__StepSlotRequest *
        raftoral__engine__step_slot_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__step_slot_request__free_unpacked
-                     (Raftoral__Engine__StepSlotRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SwiftPause methods */
 void   raftoral__engine__swift_pause__init
                      (Raftoral__Engine__SwiftPause         *message);
-size_t raftoral__engine__swift_pause__get_packed_size
-                     (const Raftoral__Engine__SwiftPause   *message);
-size_t raftoral__engine__swift_pause__pack
-                     (const Raftoral__Engine__SwiftPause   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__swift_pause__pack_to_buffer
-                     (const Raftoral__Engine__SwiftPause   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__SwiftPause *
        raftoral__engine__swift_pause__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__swift_pause__free_unpacked
-                     (Raftoral__Engine__SwiftPause *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ParentExecution methods */
 void   raftoral__engine__parent_execution__init
                      (Raftoral__Engine__ParentExecution         *message);
-size_t raftoral__engine__parent_execution__get_packed_size
-                     (const Raftoral__Engine__ParentExecution   *message);
-size_t raftoral__engine__parent_execution__pack
-                     (const Raftoral__Engine__ParentExecution   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__parent_execution__pack_to_buffer
-                     (const Raftoral__Engine__ParentExecution   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ParentExecution *
        raftoral__engine__parent_execution__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__parent_execution__free_unpacked
-                     (Raftoral__Engine__ParentExecution *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PendingChild methods */
 void   raftoral__engine__pending_child__init
                      (Raftoral__Engine__PendingChild         *message);
-size_t raftoral__engine__pending_child__get_packed_size
-                     (const Raftoral__Engine__PendingChild   *message);
-size_t raftoral__engine__pending_child__pack
-                     (const Raftoral__Engine__PendingChild   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__pending_child__pack_to_buffer
-                     (const Raftoral__Engine__PendingChild   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__PendingChild *
        raftoral__engine__pending_child__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__pending_child__free_unpacked
-                     (Raftoral__Engine__PendingChild *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__OutgoingMessage methods */
 void   raftoral__engine__outgoing_message__init
                      (Raftoral__Engine__OutgoingMessage         *message);
-size_t raftoral__engine__outgoing_message__get_packed_size
-                     (const Raftoral__Engine__OutgoingMessage   *message);
-size_t raftoral__engine__outgoing_message__pack
-                     (const Raftoral__Engine__OutgoingMessage   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__outgoing_message__pack_to_buffer
-                     (const Raftoral__Engine__OutgoingMessage   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__OutgoingMessage *
        raftoral__engine__outgoing_message__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__outgoing_message__free_unpacked
-                     (Raftoral__Engine__OutgoingMessage *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__MessageKey methods */
 void   raftoral__engine__message_key__init
                      (Raftoral__Engine__MessageKey         *message);
-size_t raftoral__engine__message_key__get_packed_size
-                     (const Raftoral__Engine__MessageKey   *message);
-size_t raftoral__engine__message_key__pack
-                     (const Raftoral__Engine__MessageKey   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__message_key__pack_to_buffer
-                     (const Raftoral__Engine__MessageKey   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__MessageKey *
        raftoral__engine__message_key__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__message_key__free_unpacked
-                     (Raftoral__Engine__MessageKey *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__MessageTurns methods */
 void   raftoral__engine__message_turns__init
                      (Raftoral__Engine__MessageTurns         *message);
-size_t raftoral__engine__message_turns__get_packed_size
-                     (const Raftoral__Engine__MessageTurns   *message);
-size_t raftoral__engine__message_turns__pack
-                     (const Raftoral__Engine__MessageTurns   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__message_turns__pack_to_buffer
-                     (const Raftoral__Engine__MessageTurns   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__MessageTurns *
        raftoral__engine__message_turns__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__message_turns__free_unpacked
-                     (Raftoral__Engine__MessageTurns *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RemoteMessage methods */
 void   raftoral__engine__remote_message__init
                      (Raftoral__Engine__RemoteMessage         *message);
-size_t raftoral__engine__remote_message__get_packed_size
-                     (const Raftoral__Engine__RemoteMessage   *message);
-size_t raftoral__engine__remote_message__pack
-                     (const Raftoral__Engine__RemoteMessage   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__remote_message__pack_to_buffer
-                     (const Raftoral__Engine__RemoteMessage   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__RemoteMessage *
        raftoral__engine__remote_message__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__remote_message__free_unpacked
-                     (Raftoral__Engine__RemoteMessage *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AwaitedFamily methods */
 void   raftoral__engine__awaited_family__init
                      (Raftoral__Engine__AwaitedFamily         *message);
-size_t raftoral__engine__awaited_family__get_packed_size
-                     (const Raftoral__Engine__AwaitedFamily   *message);
-size_t raftoral__engine__awaited_family__pack
-                     (const Raftoral__Engine__AwaitedFamily   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__awaited_family__pack_to_buffer
-                     (const Raftoral__Engine__AwaitedFamily   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__AwaitedFamily *
        raftoral__engine__awaited_family__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__awaited_family__free_unpacked
-                     (Raftoral__Engine__AwaitedFamily *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__MessageAnswer methods */
 void   raftoral__engine__message_answer__init
                      (Raftoral__Engine__MessageAnswer         *message);
-size_t raftoral__engine__message_answer__get_packed_size
-                     (const Raftoral__Engine__MessageAnswer   *message);
-size_t raftoral__engine__message_answer__pack
-                     (const Raftoral__Engine__MessageAnswer   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__message_answer__pack_to_buffer
-                     (const Raftoral__Engine__MessageAnswer   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__MessageAnswer *
        raftoral__engine__message_answer__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__message_answer__free_unpacked
-                     (Raftoral__Engine__MessageAnswer *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StoredAnswer methods */
 void   raftoral__engine__stored_answer__init
                      (Raftoral__Engine__StoredAnswer         *message);
-size_t raftoral__engine__stored_answer__get_packed_size
-                     (const Raftoral__Engine__StoredAnswer   *message);
-size_t raftoral__engine__stored_answer__pack
-                     (const Raftoral__Engine__StoredAnswer   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__stored_answer__pack_to_buffer
-                     (const Raftoral__Engine__StoredAnswer   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__StoredAnswer *
        raftoral__engine__stored_answer__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__stored_answer__free_unpacked
-                     (Raftoral__Engine__StoredAnswer *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ReceiveMessage methods */
 void   raftoral__engine__receive_message__init
                      (Raftoral__Engine__ReceiveMessage         *message);
-size_t raftoral__engine__receive_message__get_packed_size
-                     (const Raftoral__Engine__ReceiveMessage   *message);
-size_t raftoral__engine__receive_message__pack
-                     (const Raftoral__Engine__ReceiveMessage   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__receive_message__pack_to_buffer
-                     (const Raftoral__Engine__ReceiveMessage   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ReceiveMessage *
        raftoral__engine__receive_message__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__receive_message__free_unpacked
-                     (Raftoral__Engine__ReceiveMessage *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AnswerMessages methods */
 void   raftoral__engine__answer_messages__init
                      (Raftoral__Engine__AnswerMessages         *message);
-size_t raftoral__engine__answer_messages__get_packed_size
-                     (const Raftoral__Engine__AnswerMessages   *message);
-size_t raftoral__engine__answer_messages__pack
-                     (const Raftoral__Engine__AnswerMessages   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__answer_messages__pack_to_buffer
-                     (const Raftoral__Engine__AnswerMessages   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__AnswerMessages *
        raftoral__engine__answer_messages__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__answer_messages__free_unpacked
-                     (Raftoral__Engine__AnswerMessages *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ForgetAnswers methods */
 void   raftoral__engine__forget_answers__init
                      (Raftoral__Engine__ForgetAnswers         *message);
-size_t raftoral__engine__forget_answers__get_packed_size
-                     (const Raftoral__Engine__ForgetAnswers   *message);
-size_t raftoral__engine__forget_answers__pack
-                     (const Raftoral__Engine__ForgetAnswers   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__forget_answers__pack_to_buffer
-                     (const Raftoral__Engine__ForgetAnswers   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ForgetAnswers *
        raftoral__engine__forget_answers__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__forget_answers__free_unpacked
-                     (Raftoral__Engine__ForgetAnswers *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ChildEnd methods */
 void   raftoral__engine__child_end__init
                      (Raftoral__Engine__ChildEnd         *message);
-size_t raftoral__engine__child_end__get_packed_size
-                     (const Raftoral__Engine__ChildEnd   *message);
-size_t raftoral__engine__child_end__pack
-                     (const Raftoral__Engine__ChildEnd   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__child_end__pack_to_buffer
-                     (const Raftoral__Engine__ChildEnd   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ChildEnd *
        raftoral__engine__child_end__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__child_end__free_unpacked
-                     (Raftoral__Engine__ChildEnd *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Adoption methods */
 void   raftoral__engine__adoption__init
                      (Raftoral__Engine__Adoption         *message);
-size_t raftoral__engine__adoption__get_packed_size
-                     (const Raftoral__Engine__Adoption   *message);
-size_t raftoral__engine__adoption__pack
-                     (const Raftoral__Engine__Adoption   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__adoption__pack_to_buffer
-                     (const Raftoral__Engine__Adoption   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__Adoption *
        raftoral__engine__adoption__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__adoption__free_unpacked
-                     (Raftoral__Engine__Adoption *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ParentClosed methods */
 void   raftoral__engine__parent_closed__init
                      (Raftoral__Engine__ParentClosed         *message);
-size_t raftoral__engine__parent_closed__get_packed_size
-                     (const Raftoral__Engine__ParentClosed   *message);
-size_t raftoral__engine__parent_closed__pack
-                     (const Raftoral__Engine__ParentClosed   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__parent_closed__pack_to_buffer
-                     (const Raftoral__Engine__ParentClosed   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ParentClosed *
        raftoral__engine__parent_closed__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__parent_closed__free_unpacked
-                     (Raftoral__Engine__ParentClosed *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__WorkflowUpdate methods */
 void   raftoral__engine__workflow_update__init
                      (Raftoral__Engine__WorkflowUpdate         *message);
-size_t raftoral__engine__workflow_update__get_packed_size
-                     (const Raftoral__Engine__WorkflowUpdate   *message);
-size_t raftoral__engine__workflow_update__pack
-                     (const Raftoral__Engine__WorkflowUpdate   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__workflow_update__pack_to_buffer
-                     (const Raftoral__Engine__WorkflowUpdate   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__WorkflowUpdate *
        raftoral__engine__workflow_update__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__workflow_update__free_unpacked
-                     (Raftoral__Engine__WorkflowUpdate *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PendingWorkflowTask methods */
 void   raftoral__engine__pending_workflow_task__init
                      (Raftoral__Engine__PendingWorkflowTask         *message);
-size_t raftoral__engine__pending_workflow_task__get_packed_size
-                     (const Raftoral__Engine__PendingWorkflowTask   *message);
-size_t raftoral__engine__pending_workflow_task__pack
-                     (const Raftoral__Engine__PendingWorkflowTask   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__pending_workflow_task__pack_to_buffer
-                     (const Raftoral__Engine__PendingWorkflowTask   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__PendingWorkflowTask *
        raftoral__engine__pending_workflow_task__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__pending_workflow_task__free_unpacked
-                     (Raftoral__Engine__PendingWorkflowTask *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PendingActivity methods */
 void   raftoral__engine__pending_activity__init
                      (Raftoral__Engine__PendingActivity         *message);
-size_t raftoral__engine__pending_activity__get_packed_size
-                     (const Raftoral__Engine__PendingActivity   *message);
-size_t raftoral__engine__pending_activity__pack
-                     (const Raftoral__Engine__PendingActivity   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__pending_activity__pack_to_buffer
-                     (const Raftoral__Engine__PendingActivity   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__PendingActivity *
        raftoral__engine__pending_activity__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__pending_activity__free_unpacked
-                     (Raftoral__Engine__PendingActivity *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__WorkerWait methods */
 void   raftoral__engine__worker_wait__init
                      (Raftoral__Engine__WorkerWait         *message);
-size_t raftoral__engine__worker_wait__get_packed_size
-                     (const Raftoral__Engine__WorkerWait   *message);
-size_t raftoral__engine__worker_wait__pack
-                     (const Raftoral__Engine__WorkerWait   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__worker_wait__pack_to_buffer
-                     (const Raftoral__Engine__WorkerWait   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__WorkerWait *
        raftoral__engine__worker_wait__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__worker_wait__free_unpacked
-                     (Raftoral__Engine__WorkerWait *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ActivityPause methods */
 void   raftoral__engine__activity_pause__init
                      (Raftoral__Engine__ActivityPause         *message);
-size_t raftoral__engine__activity_pause__get_packed_size
-                     (const Raftoral__Engine__ActivityPause   *message);
-size_t raftoral__engine__activity_pause__pack
-                     (const Raftoral__Engine__ActivityPause   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__activity_pause__pack_to_buffer
-                     (const Raftoral__Engine__ActivityPause   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ActivityPause *
        raftoral__engine__activity_pause__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__activity_pause__free_unpacked
-                     (Raftoral__Engine__ActivityPause *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PendingTimer methods */
 void   raftoral__engine__pending_timer__init
                      (Raftoral__Engine__PendingTimer         *message);
-size_t raftoral__engine__pending_timer__get_packed_size
-                     (const Raftoral__Engine__PendingTimer   *message);
-size_t raftoral__engine__pending_timer__pack
-                     (const Raftoral__Engine__PendingTimer   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__pending_timer__pack_to_buffer
-                     (const Raftoral__Engine__PendingTimer   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__PendingTimer *
        raftoral__engine__pending_timer__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__pending_timer__free_unpacked
-                     (Raftoral__Engine__PendingTimer *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Partner methods */
 void   raftoral__engine__partner__init
                      (Raftoral__Engine__Partner         *message);
-size_t raftoral__engine__partner__get_packed_size
-                     (const Raftoral__Engine__Partner   *message);
-size_t raftoral__engine__partner__pack
-                     (const Raftoral__Engine__Partner   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__partner__pack_to_buffer
-                     (const Raftoral__Engine__Partner   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__Partner *
        raftoral__engine__partner__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__partner__free_unpacked
-                     (Raftoral__Engine__Partner *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SettleWaits methods */
 void   raftoral__engine__settle_waits__init
                      (Raftoral__Engine__SettleWaits         *message);
-size_t raftoral__engine__settle_waits__get_packed_size
-                     (const Raftoral__Engine__SettleWaits   *message);
-size_t raftoral__engine__settle_waits__pack
-                     (const Raftoral__Engine__SettleWaits   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__settle_waits__pack_to_buffer
-                     (const Raftoral__Engine__SettleWaits   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__SettleWaits *
        raftoral__engine__settle_waits__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__settle_waits__free_unpacked
-                     (Raftoral__Engine__SettleWaits *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__CloseGroup methods */
 void   raftoral__engine__close_group__init
                      (Raftoral__Engine__CloseGroup         *message);
-size_t raftoral__engine__close_group__get_packed_size
-                     (const Raftoral__Engine__CloseGroup   *message);
-size_t raftoral__engine__close_group__pack
-                     (const Raftoral__Engine__CloseGroup   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__close_group__pack_to_buffer
-                     (const Raftoral__Engine__CloseGroup   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__CloseGroup *
        raftoral__engine__close_group__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__close_group__free_unpacked
-                     (Raftoral__Engine__CloseGroup *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DoubtAttempts methods */
 void   raftoral__engine__doubt_attempts__init
                      (Raftoral__Engine__DoubtAttempts         *message);
-size_t raftoral__engine__doubt_attempts__get_packed_size
-                     (const Raftoral__Engine__DoubtAttempts   *message);
-size_t raftoral__engine__doubt_attempts__pack
-                     (const Raftoral__Engine__DoubtAttempts   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__doubt_attempts__pack_to_buffer
-                     (const Raftoral__Engine__DoubtAttempts   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DoubtAttempts *
        raftoral__engine__doubt_attempts__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__doubt_attempts__free_unpacked
-                     (Raftoral__Engine__DoubtAttempts *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__EndDoubting methods */
 void   raftoral__engine__end_doubting__init
                      (Raftoral__Engine__EndDoubting         *message);
-size_t raftoral__engine__end_doubting__get_packed_size
-                     (const Raftoral__Engine__EndDoubting   *message);
-size_t raftoral__engine__end_doubting__pack
-                     (const Raftoral__Engine__EndDoubting   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__end_doubting__pack_to_buffer
-                     (const Raftoral__Engine__EndDoubting   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__EndDoubting *
        raftoral__engine__end_doubting__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__end_doubting__free_unpacked
-                     (Raftoral__Engine__EndDoubting *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ReleaseRestored methods */
 void   raftoral__engine__release_restored__init
                      (Raftoral__Engine__ReleaseRestored         *message);
-size_t raftoral__engine__release_restored__get_packed_size
-                     (const Raftoral__Engine__ReleaseRestored   *message);
-size_t raftoral__engine__release_restored__pack
-                     (const Raftoral__Engine__ReleaseRestored   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__release_restored__pack_to_buffer
-                     (const Raftoral__Engine__ReleaseRestored   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ReleaseRestored *
        raftoral__engine__release_restored__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__release_restored__free_unpacked
-                     (Raftoral__Engine__ReleaseRestored *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ResumeAttempts methods */
 void   raftoral__engine__resume_attempts__init
                      (Raftoral__Engine__ResumeAttempts         *message);
-size_t raftoral__engine__resume_attempts__get_packed_size
-                     (const Raftoral__Engine__ResumeAttempts   *message);
-size_t raftoral__engine__resume_attempts__pack
-                     (const Raftoral__Engine__ResumeAttempts   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__resume_attempts__pack_to_buffer
-                     (const Raftoral__Engine__ResumeAttempts   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ResumeAttempts *
        raftoral__engine__resume_attempts__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__resume_attempts__free_unpacked
-                     (Raftoral__Engine__ResumeAttempts *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__EndResuming methods */
 void   raftoral__engine__end_resuming__init
                      (Raftoral__Engine__EndResuming         *message);
-size_t raftoral__engine__end_resuming__get_packed_size
-                     (const Raftoral__Engine__EndResuming   *message);
-size_t raftoral__engine__end_resuming__pack
-                     (const Raftoral__Engine__EndResuming   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__end_resuming__pack_to_buffer
-                     (const Raftoral__Engine__EndResuming   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__EndResuming *
        raftoral__engine__end_resuming__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__end_resuming__free_unpacked
-                     (Raftoral__Engine__EndResuming *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DecideAttempt methods */
 void   raftoral__engine__decide_attempt__init
                      (Raftoral__Engine__DecideAttempt         *message);
-size_t raftoral__engine__decide_attempt__get_packed_size
-                     (const Raftoral__Engine__DecideAttempt   *message);
-size_t raftoral__engine__decide_attempt__pack
-                     (const Raftoral__Engine__DecideAttempt   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__decide_attempt__pack_to_buffer
-                     (const Raftoral__Engine__DecideAttempt   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DecideAttempt *
        raftoral__engine__decide_attempt__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__decide_attempt__free_unpacked
-                     (Raftoral__Engine__DecideAttempt *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AnswerStep methods */
 void   raftoral__engine__answer_step__init
                      (Raftoral__Engine__AnswerStep         *message);
-size_t raftoral__engine__answer_step__get_packed_size
-                     (const Raftoral__Engine__AnswerStep   *message);
-size_t raftoral__engine__answer_step__pack
-                     (const Raftoral__Engine__AnswerStep   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__answer_step__pack_to_buffer
-                     (const Raftoral__Engine__AnswerStep   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__AnswerStep *
        raftoral__engine__answer_step__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__answer_step__free_unpacked
-                     (Raftoral__Engine__AnswerStep *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Engine__ExecutionCommand_Closure)

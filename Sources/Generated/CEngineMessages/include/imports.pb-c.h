@@ -368,269 +368,115 @@ struct  Raftoral__Engine__SetGate
 /* Raftoral__Engine__ImportJournal methods */
 void   raftoral__engine__import_journal__init
                      (Raftoral__Engine__ImportJournal         *message);
-size_t raftoral__engine__import_journal__get_packed_size
-                     (const Raftoral__Engine__ImportJournal   *message);
-size_t raftoral__engine__import_journal__pack
-                     (const Raftoral__Engine__ImportJournal   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__import_journal__pack_to_buffer
-                     (const Raftoral__Engine__ImportJournal   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ImportJournal *
        raftoral__engine__import_journal__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__import_journal__free_unpacked
-                     (Raftoral__Engine__ImportJournal *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__JournalNote methods */
 void   raftoral__engine__journal_note__init
                      (Raftoral__Engine__JournalNote         *message);
-size_t raftoral__engine__journal_note__get_packed_size
-                     (const Raftoral__Engine__JournalNote   *message);
-size_t raftoral__engine__journal_note__pack
-                     (const Raftoral__Engine__JournalNote   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__journal_note__pack_to_buffer
-                     (const Raftoral__Engine__JournalNote   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__JournalNote *
        raftoral__engine__journal_note__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__journal_note__free_unpacked
-                     (Raftoral__Engine__JournalNote *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RunTransfer methods */
 void   raftoral__engine__run_transfer__init
                      (Raftoral__Engine__RunTransfer         *message);
-size_t raftoral__engine__run_transfer__get_packed_size
-                     (const Raftoral__Engine__RunTransfer   *message);
-size_t raftoral__engine__run_transfer__pack
-                     (const Raftoral__Engine__RunTransfer   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__run_transfer__pack_to_buffer
-                     (const Raftoral__Engine__RunTransfer   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__RunTransfer *
        raftoral__engine__run_transfer__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__run_transfer__free_unpacked
-                     (Raftoral__Engine__RunTransfer *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__BeginImport methods */
 void   raftoral__engine__begin_import__init
                      (Raftoral__Engine__BeginImport         *message);
-size_t raftoral__engine__begin_import__get_packed_size
-                     (const Raftoral__Engine__BeginImport   *message);
-size_t raftoral__engine__begin_import__pack
-                     (const Raftoral__Engine__BeginImport   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__begin_import__pack_to_buffer
-                     (const Raftoral__Engine__BeginImport   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__BeginImport *
        raftoral__engine__begin_import__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__begin_import__free_unpacked
-                     (Raftoral__Engine__BeginImport *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__UpdateImport methods */
 void   raftoral__engine__update_import__init
                      (Raftoral__Engine__UpdateImport         *message);
-size_t raftoral__engine__update_import__get_packed_size
-                     (const Raftoral__Engine__UpdateImport   *message);
-size_t raftoral__engine__update_import__pack
-                     (const Raftoral__Engine__UpdateImport   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__update_import__pack_to_buffer
-                     (const Raftoral__Engine__UpdateImport   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__UpdateImport *
        raftoral__engine__update_import__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__update_import__free_unpacked
-                     (Raftoral__Engine__UpdateImport *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ImportRun methods */
 void   raftoral__engine__import_run__init
                      (Raftoral__Engine__ImportRun         *message);
-size_t raftoral__engine__import_run__get_packed_size
-                     (const Raftoral__Engine__ImportRun   *message);
-size_t raftoral__engine__import_run__pack
-                     (const Raftoral__Engine__ImportRun   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__import_run__pack_to_buffer
-                     (const Raftoral__Engine__ImportRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ImportRun *
        raftoral__engine__import_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__import_run__free_unpacked
-                     (Raftoral__Engine__ImportRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ImportContent methods */
 void   raftoral__engine__import_content__init
                      (Raftoral__Engine__ImportContent         *message);
-size_t raftoral__engine__import_content__get_packed_size
-                     (const Raftoral__Engine__ImportContent   *message);
-size_t raftoral__engine__import_content__pack
-                     (const Raftoral__Engine__ImportContent   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__import_content__pack_to_buffer
-                     (const Raftoral__Engine__ImportContent   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ImportContent *
        raftoral__engine__import_content__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__import_content__free_unpacked
-                     (Raftoral__Engine__ImportContent *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__MarkRun methods */
 void   raftoral__engine__mark_run__init
                      (Raftoral__Engine__MarkRun         *message);
-size_t raftoral__engine__mark_run__get_packed_size
-                     (const Raftoral__Engine__MarkRun   *message);
-size_t raftoral__engine__mark_run__pack
-                     (const Raftoral__Engine__MarkRun   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__mark_run__pack_to_buffer
-                     (const Raftoral__Engine__MarkRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__MarkRun *
        raftoral__engine__mark_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__mark_run__free_unpacked
-                     (Raftoral__Engine__MarkRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__HoldRun methods */
 void   raftoral__engine__hold_run__init
                      (Raftoral__Engine__HoldRun         *message);
-size_t raftoral__engine__hold_run__get_packed_size
-                     (const Raftoral__Engine__HoldRun   *message);
-size_t raftoral__engine__hold_run__pack
-                     (const Raftoral__Engine__HoldRun   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__hold_run__pack_to_buffer
-                     (const Raftoral__Engine__HoldRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__HoldRun *
        raftoral__engine__hold_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__hold_run__free_unpacked
-                     (Raftoral__Engine__HoldRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ReleaseRun methods */
 void   raftoral__engine__release_run__init
                      (Raftoral__Engine__ReleaseRun         *message);
-size_t raftoral__engine__release_run__get_packed_size
-                     (const Raftoral__Engine__ReleaseRun   *message);
-size_t raftoral__engine__release_run__pack
-                     (const Raftoral__Engine__ReleaseRun   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__release_run__pack_to_buffer
-                     (const Raftoral__Engine__ReleaseRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ReleaseRun *
        raftoral__engine__release_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__release_run__free_unpacked
-                     (Raftoral__Engine__ReleaseRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DiscardRun methods */
 void   raftoral__engine__discard_run__init
                      (Raftoral__Engine__DiscardRun         *message);
-size_t raftoral__engine__discard_run__get_packed_size
-                     (const Raftoral__Engine__DiscardRun   *message);
-size_t raftoral__engine__discard_run__pack
-                     (const Raftoral__Engine__DiscardRun   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__discard_run__pack_to_buffer
-                     (const Raftoral__Engine__DiscardRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DiscardRun *
        raftoral__engine__discard_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__discard_run__free_unpacked
-                     (Raftoral__Engine__DiscardRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__Gate methods */
 void   raftoral__engine__gate__init
                      (Raftoral__Engine__Gate         *message);
-size_t raftoral__engine__gate__get_packed_size
-                     (const Raftoral__Engine__Gate   *message);
-size_t raftoral__engine__gate__pack
-                     (const Raftoral__Engine__Gate   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__gate__pack_to_buffer
-                     (const Raftoral__Engine__Gate   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__Gate *
        raftoral__engine__gate__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__gate__free_unpacked
-                     (Raftoral__Engine__Gate *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__GateClass methods */
 void   raftoral__engine__gate_class__init
                      (Raftoral__Engine__GateClass         *message);
-size_t raftoral__engine__gate_class__get_packed_size
-                     (const Raftoral__Engine__GateClass   *message);
-size_t raftoral__engine__gate_class__pack
-                     (const Raftoral__Engine__GateClass   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__gate_class__pack_to_buffer
-                     (const Raftoral__Engine__GateClass   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__GateClass *
        raftoral__engine__gate_class__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__gate_class__free_unpacked
-                     (Raftoral__Engine__GateClass *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SetGate methods */
 void   raftoral__engine__set_gate__init
                      (Raftoral__Engine__SetGate         *message);
-size_t raftoral__engine__set_gate__get_packed_size
-                     (const Raftoral__Engine__SetGate   *message);
-size_t raftoral__engine__set_gate__pack
-                     (const Raftoral__Engine__SetGate   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__set_gate__pack_to_buffer
-                     (const Raftoral__Engine__SetGate   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__SetGate *
        raftoral__engine__set_gate__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__set_gate__free_unpacked
-                     (Raftoral__Engine__SetGate *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Engine__ImportJournal_Closure)

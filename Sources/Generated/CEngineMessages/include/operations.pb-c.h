@@ -376,250 +376,107 @@ struct  Raftoral__Engine__OperationCompletion
 /* Raftoral__Engine__PutEndpoint methods */
 void   raftoral__engine__put_endpoint__init
                      (Raftoral__Engine__PutEndpoint         *message);
-size_t raftoral__engine__put_endpoint__get_packed_size
-                     (const Raftoral__Engine__PutEndpoint   *message);
-size_t raftoral__engine__put_endpoint__pack
-                     (const Raftoral__Engine__PutEndpoint   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__put_endpoint__pack_to_buffer
-                     (const Raftoral__Engine__PutEndpoint   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__PutEndpoint *
        raftoral__engine__put_endpoint__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__put_endpoint__free_unpacked
-                     (Raftoral__Engine__PutEndpoint *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DeleteEndpoint methods */
 void   raftoral__engine__delete_endpoint__init
                      (Raftoral__Engine__DeleteEndpoint         *message);
-size_t raftoral__engine__delete_endpoint__get_packed_size
-                     (const Raftoral__Engine__DeleteEndpoint   *message);
-size_t raftoral__engine__delete_endpoint__pack
-                     (const Raftoral__Engine__DeleteEndpoint   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__delete_endpoint__pack_to_buffer
-                     (const Raftoral__Engine__DeleteEndpoint   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DeleteEndpoint *
        raftoral__engine__delete_endpoint__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__delete_endpoint__free_unpacked
-                     (Raftoral__Engine__DeleteEndpoint *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__EndpointChanges methods */
 void   raftoral__engine__endpoint_changes__init
                      (Raftoral__Engine__EndpointChanges         *message);
-size_t raftoral__engine__endpoint_changes__get_packed_size
-                     (const Raftoral__Engine__EndpointChanges   *message);
-size_t raftoral__engine__endpoint_changes__pack
-                     (const Raftoral__Engine__EndpointChanges   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__endpoint_changes__pack_to_buffer
-                     (const Raftoral__Engine__EndpointChanges   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__EndpointChanges *
        raftoral__engine__endpoint_changes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__endpoint_changes__free_unpacked
-                     (Raftoral__Engine__EndpointChanges *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__EndNexusAttempt methods */
 void   raftoral__engine__end_nexus_attempt__init
                      (Raftoral__Engine__EndNexusAttempt         *message);
-size_t raftoral__engine__end_nexus_attempt__get_packed_size
-                     (const Raftoral__Engine__EndNexusAttempt   *message);
-size_t raftoral__engine__end_nexus_attempt__pack
-                     (const Raftoral__Engine__EndNexusAttempt   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__end_nexus_attempt__pack_to_buffer
-                     (const Raftoral__Engine__EndNexusAttempt   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__EndNexusAttempt *
        raftoral__engine__end_nexus_attempt__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__end_nexus_attempt__free_unpacked
-                     (Raftoral__Engine__EndNexusAttempt *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__CompleteOperation methods */
 void   raftoral__engine__complete_operation__init
                      (Raftoral__Engine__CompleteOperation         *message);
-size_t raftoral__engine__complete_operation__get_packed_size
-                     (const Raftoral__Engine__CompleteOperation   *message);
-size_t raftoral__engine__complete_operation__pack
-                     (const Raftoral__Engine__CompleteOperation   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__complete_operation__pack_to_buffer
-                     (const Raftoral__Engine__CompleteOperation   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__CompleteOperation *
        raftoral__engine__complete_operation__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__complete_operation__free_unpacked
-                     (Raftoral__Engine__CompleteOperation *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ResendCallbacks methods */
 void   raftoral__engine__resend_callbacks__init
                      (Raftoral__Engine__ResendCallbacks         *message);
-size_t raftoral__engine__resend_callbacks__get_packed_size
-                     (const Raftoral__Engine__ResendCallbacks   *message);
-size_t raftoral__engine__resend_callbacks__pack
-                     (const Raftoral__Engine__ResendCallbacks   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__resend_callbacks__pack_to_buffer
-                     (const Raftoral__Engine__ResendCallbacks   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ResendCallbacks *
        raftoral__engine__resend_callbacks__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__resend_callbacks__free_unpacked
-                     (Raftoral__Engine__ResendCallbacks *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__NexusOutcome methods */
 void   raftoral__engine__nexus_outcome__init
                      (Raftoral__Engine__NexusOutcome         *message);
-size_t raftoral__engine__nexus_outcome__get_packed_size
-                     (const Raftoral__Engine__NexusOutcome   *message);
-size_t raftoral__engine__nexus_outcome__pack
-                     (const Raftoral__Engine__NexusOutcome   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__nexus_outcome__pack_to_buffer
-                     (const Raftoral__Engine__NexusOutcome   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__NexusOutcome *
        raftoral__engine__nexus_outcome__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__nexus_outcome__free_unpacked
-                     (Raftoral__Engine__NexusOutcome *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__NexusAttempts methods */
 void   raftoral__engine__nexus_attempts__init
                      (Raftoral__Engine__NexusAttempts         *message);
-size_t raftoral__engine__nexus_attempts__get_packed_size
-                     (const Raftoral__Engine__NexusAttempts   *message);
-size_t raftoral__engine__nexus_attempts__pack
-                     (const Raftoral__Engine__NexusAttempts   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__nexus_attempts__pack_to_buffer
-                     (const Raftoral__Engine__NexusAttempts   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__NexusAttempts *
        raftoral__engine__nexus_attempts__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__nexus_attempts__free_unpacked
-                     (Raftoral__Engine__NexusAttempts *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PendingOperation methods */
 void   raftoral__engine__pending_operation__init
                      (Raftoral__Engine__PendingOperation         *message);
-size_t raftoral__engine__pending_operation__get_packed_size
-                     (const Raftoral__Engine__PendingOperation   *message);
-size_t raftoral__engine__pending_operation__pack
-                     (const Raftoral__Engine__PendingOperation   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__pending_operation__pack_to_buffer
-                     (const Raftoral__Engine__PendingOperation   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__PendingOperation *
        raftoral__engine__pending_operation__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__pending_operation__free_unpacked
-                     (Raftoral__Engine__PendingOperation *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__OperationCancellation methods */
 void   raftoral__engine__operation_cancellation__init
                      (Raftoral__Engine__OperationCancellation         *message);
-size_t raftoral__engine__operation_cancellation__get_packed_size
-                     (const Raftoral__Engine__OperationCancellation   *message);
-size_t raftoral__engine__operation_cancellation__pack
-                     (const Raftoral__Engine__OperationCancellation   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__operation_cancellation__pack_to_buffer
-                     (const Raftoral__Engine__OperationCancellation   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__OperationCancellation *
        raftoral__engine__operation_cancellation__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__operation_cancellation__free_unpacked
-                     (Raftoral__Engine__OperationCancellation *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__OperationReference methods */
 void   raftoral__engine__operation_reference__init
                      (Raftoral__Engine__OperationReference         *message);
-size_t raftoral__engine__operation_reference__get_packed_size
-                     (const Raftoral__Engine__OperationReference   *message);
-size_t raftoral__engine__operation_reference__pack
-                     (const Raftoral__Engine__OperationReference   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__operation_reference__pack_to_buffer
-                     (const Raftoral__Engine__OperationReference   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__OperationReference *
        raftoral__engine__operation_reference__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__operation_reference__free_unpacked
-                     (Raftoral__Engine__OperationReference *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PendingCallback methods */
 void   raftoral__engine__pending_callback__init
                      (Raftoral__Engine__PendingCallback         *message);
-size_t raftoral__engine__pending_callback__get_packed_size
-                     (const Raftoral__Engine__PendingCallback   *message);
-size_t raftoral__engine__pending_callback__pack
-                     (const Raftoral__Engine__PendingCallback   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__pending_callback__pack_to_buffer
-                     (const Raftoral__Engine__PendingCallback   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__PendingCallback *
        raftoral__engine__pending_callback__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__pending_callback__free_unpacked
-                     (Raftoral__Engine__PendingCallback *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__OperationCompletion methods */
 void   raftoral__engine__operation_completion__init
                      (Raftoral__Engine__OperationCompletion         *message);
-size_t raftoral__engine__operation_completion__get_packed_size
-                     (const Raftoral__Engine__OperationCompletion   *message);
-size_t raftoral__engine__operation_completion__pack
-                     (const Raftoral__Engine__OperationCompletion   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__operation_completion__pack_to_buffer
-                     (const Raftoral__Engine__OperationCompletion   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__OperationCompletion *
        raftoral__engine__operation_completion__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__operation_completion__free_unpacked
-                     (Raftoral__Engine__OperationCompletion *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Engine__PutEndpoint_Closure)

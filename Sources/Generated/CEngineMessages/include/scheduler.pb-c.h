@@ -522,402 +522,171 @@ struct  Raftoral__Engine__ScheduleOutcome
 /* Raftoral__Engine__CreateSchedule methods */
 void   raftoral__engine__create_schedule__init
                      (Raftoral__Engine__CreateSchedule         *message);
-size_t raftoral__engine__create_schedule__get_packed_size
-                     (const Raftoral__Engine__CreateSchedule   *message);
-size_t raftoral__engine__create_schedule__pack
-                     (const Raftoral__Engine__CreateSchedule   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__create_schedule__pack_to_buffer
-                     (const Raftoral__Engine__CreateSchedule   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__CreateSchedule *
        raftoral__engine__create_schedule__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__create_schedule__free_unpacked
-                     (Raftoral__Engine__CreateSchedule *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__UpdateSchedule methods */
 void   raftoral__engine__update_schedule__init
                      (Raftoral__Engine__UpdateSchedule         *message);
-size_t raftoral__engine__update_schedule__get_packed_size
-                     (const Raftoral__Engine__UpdateSchedule   *message);
-size_t raftoral__engine__update_schedule__pack
-                     (const Raftoral__Engine__UpdateSchedule   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__update_schedule__pack_to_buffer
-                     (const Raftoral__Engine__UpdateSchedule   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__UpdateSchedule *
        raftoral__engine__update_schedule__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__update_schedule__free_unpacked
-                     (Raftoral__Engine__UpdateSchedule *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PatchSchedule methods */
 void   raftoral__engine__patch_schedule__init
                      (Raftoral__Engine__PatchSchedule         *message);
-size_t raftoral__engine__patch_schedule__get_packed_size
-                     (const Raftoral__Engine__PatchSchedule   *message);
-size_t raftoral__engine__patch_schedule__pack
-                     (const Raftoral__Engine__PatchSchedule   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__patch_schedule__pack_to_buffer
-                     (const Raftoral__Engine__PatchSchedule   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__PatchSchedule *
        raftoral__engine__patch_schedule__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__patch_schedule__free_unpacked
-                     (Raftoral__Engine__PatchSchedule *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DeleteSchedule methods */
 void   raftoral__engine__delete_schedule__init
                      (Raftoral__Engine__DeleteSchedule         *message);
-size_t raftoral__engine__delete_schedule__get_packed_size
-                     (const Raftoral__Engine__DeleteSchedule   *message);
-size_t raftoral__engine__delete_schedule__pack
-                     (const Raftoral__Engine__DeleteSchedule   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__delete_schedule__pack_to_buffer
-                     (const Raftoral__Engine__DeleteSchedule   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DeleteSchedule *
        raftoral__engine__delete_schedule__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__delete_schedule__free_unpacked
-                     (Raftoral__Engine__DeleteSchedule *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AdvanceSchedule methods */
 void   raftoral__engine__advance_schedule__init
                      (Raftoral__Engine__AdvanceSchedule         *message);
-size_t raftoral__engine__advance_schedule__get_packed_size
-                     (const Raftoral__Engine__AdvanceSchedule   *message);
-size_t raftoral__engine__advance_schedule__pack
-                     (const Raftoral__Engine__AdvanceSchedule   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__advance_schedule__pack_to_buffer
-                     (const Raftoral__Engine__AdvanceSchedule   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__AdvanceSchedule *
        raftoral__engine__advance_schedule__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__advance_schedule__free_unpacked
-                     (Raftoral__Engine__AdvanceSchedule *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ImportSchedule methods */
 void   raftoral__engine__import_schedule__init
                      (Raftoral__Engine__ImportSchedule         *message);
-size_t raftoral__engine__import_schedule__get_packed_size
-                     (const Raftoral__Engine__ImportSchedule   *message);
-size_t raftoral__engine__import_schedule__pack
-                     (const Raftoral__Engine__ImportSchedule   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__import_schedule__pack_to_buffer
-                     (const Raftoral__Engine__ImportSchedule   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ImportSchedule *
        raftoral__engine__import_schedule__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__import_schedule__free_unpacked
-                     (Raftoral__Engine__ImportSchedule *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SetTimeZone methods */
 void   raftoral__engine__set_time_zone__init
                      (Raftoral__Engine__SetTimeZone         *message);
-size_t raftoral__engine__set_time_zone__get_packed_size
-                     (const Raftoral__Engine__SetTimeZone   *message);
-size_t raftoral__engine__set_time_zone__pack
-                     (const Raftoral__Engine__SetTimeZone   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__set_time_zone__pack_to_buffer
-                     (const Raftoral__Engine__SetTimeZone   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__SetTimeZone *
        raftoral__engine__set_time_zone__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__set_time_zone__free_unpacked
-                     (Raftoral__Engine__SetTimeZone *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__TimeZoneRules methods */
 void   raftoral__engine__time_zone_rules__init
                      (Raftoral__Engine__TimeZoneRules         *message);
-size_t raftoral__engine__time_zone_rules__get_packed_size
-                     (const Raftoral__Engine__TimeZoneRules   *message);
-size_t raftoral__engine__time_zone_rules__pack
-                     (const Raftoral__Engine__TimeZoneRules   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__time_zone_rules__pack_to_buffer
-                     (const Raftoral__Engine__TimeZoneRules   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__TimeZoneRules *
        raftoral__engine__time_zone_rules__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__time_zone_rules__free_unpacked
-                     (Raftoral__Engine__TimeZoneRules *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ScheduleDefinition methods */
 void   raftoral__engine__schedule_definition__init
                      (Raftoral__Engine__ScheduleDefinition         *message);
-size_t raftoral__engine__schedule_definition__get_packed_size
-                     (const Raftoral__Engine__ScheduleDefinition   *message);
-size_t raftoral__engine__schedule_definition__pack
-                     (const Raftoral__Engine__ScheduleDefinition   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__schedule_definition__pack_to_buffer
-                     (const Raftoral__Engine__ScheduleDefinition   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ScheduleDefinition *
        raftoral__engine__schedule_definition__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__schedule_definition__free_unpacked
-                     (Raftoral__Engine__ScheduleDefinition *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ScheduleProgress methods */
 void   raftoral__engine__schedule_progress__init
                      (Raftoral__Engine__ScheduleProgress         *message);
-size_t raftoral__engine__schedule_progress__get_packed_size
-                     (const Raftoral__Engine__ScheduleProgress   *message);
-size_t raftoral__engine__schedule_progress__pack
-                     (const Raftoral__Engine__ScheduleProgress   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__schedule_progress__pack_to_buffer
-                     (const Raftoral__Engine__ScheduleProgress   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ScheduleProgress *
        raftoral__engine__schedule_progress__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__schedule_progress__free_unpacked
-                     (Raftoral__Engine__ScheduleProgress *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RemoteRuns methods */
 void   raftoral__engine__remote_runs__init
                      (Raftoral__Engine__RemoteRuns         *message);
-size_t raftoral__engine__remote_runs__get_packed_size
-                     (const Raftoral__Engine__RemoteRuns   *message);
-size_t raftoral__engine__remote_runs__pack
-                     (const Raftoral__Engine__RemoteRuns   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__remote_runs__pack_to_buffer
-                     (const Raftoral__Engine__RemoteRuns   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__RemoteRuns *
        raftoral__engine__remote_runs__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__remote_runs__free_unpacked
-                     (Raftoral__Engine__RemoteRuns *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PendingOrder methods */
 void   raftoral__engine__pending_order__init
                      (Raftoral__Engine__PendingOrder         *message);
-size_t raftoral__engine__pending_order__get_packed_size
-                     (const Raftoral__Engine__PendingOrder   *message);
-size_t raftoral__engine__pending_order__pack
-                     (const Raftoral__Engine__PendingOrder   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__pending_order__pack_to_buffer
-                     (const Raftoral__Engine__PendingOrder   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__PendingOrder *
        raftoral__engine__pending_order__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__pending_order__free_unpacked
-                     (Raftoral__Engine__PendingOrder *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__HeardChain methods */
 void   raftoral__engine__heard_chain__init
                      (Raftoral__Engine__HeardChain         *message);
-size_t raftoral__engine__heard_chain__get_packed_size
-                     (const Raftoral__Engine__HeardChain   *message);
-size_t raftoral__engine__heard_chain__pack
-                     (const Raftoral__Engine__HeardChain   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__heard_chain__pack_to_buffer
-                     (const Raftoral__Engine__HeardChain   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__HeardChain *
        raftoral__engine__heard_chain__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__heard_chain__free_unpacked
-                     (Raftoral__Engine__HeardChain *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ScheduleOrder methods */
 void   raftoral__engine__schedule_order__init
                      (Raftoral__Engine__ScheduleOrder         *message);
-size_t raftoral__engine__schedule_order__get_packed_size
-                     (const Raftoral__Engine__ScheduleOrder   *message);
-size_t raftoral__engine__schedule_order__pack
-                     (const Raftoral__Engine__ScheduleOrder   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__schedule_order__pack_to_buffer
-                     (const Raftoral__Engine__ScheduleOrder   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ScheduleOrder *
        raftoral__engine__schedule_order__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__schedule_order__free_unpacked
-                     (Raftoral__Engine__ScheduleOrder *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__OrderAnswer methods */
 void   raftoral__engine__order_answer__init
                      (Raftoral__Engine__OrderAnswer         *message);
-size_t raftoral__engine__order_answer__get_packed_size
-                     (const Raftoral__Engine__OrderAnswer   *message);
-size_t raftoral__engine__order_answer__pack
-                     (const Raftoral__Engine__OrderAnswer   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__order_answer__pack_to_buffer
-                     (const Raftoral__Engine__OrderAnswer   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__OrderAnswer *
        raftoral__engine__order_answer__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__order_answer__free_unpacked
-                     (Raftoral__Engine__OrderAnswer *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ScheduleReport methods */
 void   raftoral__engine__schedule_report__init
                      (Raftoral__Engine__ScheduleReport         *message);
-size_t raftoral__engine__schedule_report__get_packed_size
-                     (const Raftoral__Engine__ScheduleReport   *message);
-size_t raftoral__engine__schedule_report__pack
-                     (const Raftoral__Engine__ScheduleReport   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__schedule_report__pack_to_buffer
-                     (const Raftoral__Engine__ScheduleReport   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ScheduleReport *
        raftoral__engine__schedule_report__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__schedule_report__free_unpacked
-                     (Raftoral__Engine__ScheduleReport *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PastPause methods */
 void   raftoral__engine__past_pause__init
                      (Raftoral__Engine__PastPause         *message);
-size_t raftoral__engine__past_pause__get_packed_size
-                     (const Raftoral__Engine__PastPause   *message);
-size_t raftoral__engine__past_pause__pack
-                     (const Raftoral__Engine__PastPause   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__past_pause__pack_to_buffer
-                     (const Raftoral__Engine__PastPause   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__PastPause *
        raftoral__engine__past_pause__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__past_pause__free_unpacked
-                     (Raftoral__Engine__PastPause *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__BufferedAction methods */
 void   raftoral__engine__buffered_action__init
                      (Raftoral__Engine__BufferedAction         *message);
-size_t raftoral__engine__buffered_action__get_packed_size
-                     (const Raftoral__Engine__BufferedAction   *message);
-size_t raftoral__engine__buffered_action__pack
-                     (const Raftoral__Engine__BufferedAction   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__buffered_action__pack_to_buffer
-                     (const Raftoral__Engine__BufferedAction   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__BufferedAction *
        raftoral__engine__buffered_action__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__buffered_action__free_unpacked
-                     (Raftoral__Engine__BufferedAction *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PendingBackfill methods */
 void   raftoral__engine__pending_backfill__init
                      (Raftoral__Engine__PendingBackfill         *message);
-size_t raftoral__engine__pending_backfill__get_packed_size
-                     (const Raftoral__Engine__PendingBackfill   *message);
-size_t raftoral__engine__pending_backfill__pack
-                     (const Raftoral__Engine__PendingBackfill   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__pending_backfill__pack_to_buffer
-                     (const Raftoral__Engine__PendingBackfill   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__PendingBackfill *
        raftoral__engine__pending_backfill__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__pending_backfill__free_unpacked
-                     (Raftoral__Engine__PendingBackfill *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ScheduledRun methods */
 void   raftoral__engine__scheduled_run__init
                      (Raftoral__Engine__ScheduledRun         *message);
-size_t raftoral__engine__scheduled_run__get_packed_size
-                     (const Raftoral__Engine__ScheduledRun   *message);
-size_t raftoral__engine__scheduled_run__pack
-                     (const Raftoral__Engine__ScheduledRun   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__scheduled_run__pack_to_buffer
-                     (const Raftoral__Engine__ScheduledRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ScheduledRun *
        raftoral__engine__scheduled_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__scheduled_run__free_unpacked
-                     (Raftoral__Engine__ScheduledRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ScheduleOutcome methods */
 void   raftoral__engine__schedule_outcome__init
                      (Raftoral__Engine__ScheduleOutcome         *message);
-size_t raftoral__engine__schedule_outcome__get_packed_size
-                     (const Raftoral__Engine__ScheduleOutcome   *message);
-size_t raftoral__engine__schedule_outcome__pack
-                     (const Raftoral__Engine__ScheduleOutcome   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__schedule_outcome__pack_to_buffer
-                     (const Raftoral__Engine__ScheduleOutcome   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__ScheduleOutcome *
        raftoral__engine__schedule_outcome__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__schedule_outcome__free_unpacked
-                     (Raftoral__Engine__ScheduleOutcome *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Engine__CreateSchedule_Closure)

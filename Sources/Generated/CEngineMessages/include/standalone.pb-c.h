@@ -212,196 +212,86 @@ struct  Raftoral__Engine__StandaloneOperation
 /* Raftoral__Engine__StartStandaloneActivity methods */
 void   raftoral__engine__start_standalone_activity__init
                      (Raftoral__Engine__StartStandaloneActivity         *message);
-size_t raftoral__engine__start_standalone_activity__get_packed_size
-                     (const Raftoral__Engine__StartStandaloneActivity   *message);
-size_t raftoral__engine__start_standalone_activity__pack
-                     (const Raftoral__Engine__StartStandaloneActivity   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__start_standalone_activity__pack_to_buffer
-                     (const Raftoral__Engine__StartStandaloneActivity   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__StartStandaloneActivity *
        raftoral__engine__start_standalone_activity__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__start_standalone_activity__free_unpacked
-                     (Raftoral__Engine__StartStandaloneActivity *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__CancelStandaloneActivity methods */
 void   raftoral__engine__cancel_standalone_activity__init
                      (Raftoral__Engine__CancelStandaloneActivity         *message);
-size_t raftoral__engine__cancel_standalone_activity__get_packed_size
-                     (const Raftoral__Engine__CancelStandaloneActivity   *message);
-size_t raftoral__engine__cancel_standalone_activity__pack
-                     (const Raftoral__Engine__CancelStandaloneActivity   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__cancel_standalone_activity__pack_to_buffer
-                     (const Raftoral__Engine__CancelStandaloneActivity   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__CancelStandaloneActivity *
        raftoral__engine__cancel_standalone_activity__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__cancel_standalone_activity__free_unpacked
-                     (Raftoral__Engine__CancelStandaloneActivity *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__TerminateStandaloneActivity methods */
 void   raftoral__engine__terminate_standalone_activity__init
                      (Raftoral__Engine__TerminateStandaloneActivity         *message);
-size_t raftoral__engine__terminate_standalone_activity__get_packed_size
-                     (const Raftoral__Engine__TerminateStandaloneActivity   *message);
-size_t raftoral__engine__terminate_standalone_activity__pack
-                     (const Raftoral__Engine__TerminateStandaloneActivity   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__terminate_standalone_activity__pack_to_buffer
-                     (const Raftoral__Engine__TerminateStandaloneActivity   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__TerminateStandaloneActivity *
        raftoral__engine__terminate_standalone_activity__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__terminate_standalone_activity__free_unpacked
-                     (Raftoral__Engine__TerminateStandaloneActivity *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DeleteStandaloneActivity methods */
 void   raftoral__engine__delete_standalone_activity__init
                      (Raftoral__Engine__DeleteStandaloneActivity         *message);
-size_t raftoral__engine__delete_standalone_activity__get_packed_size
-                     (const Raftoral__Engine__DeleteStandaloneActivity   *message);
-size_t raftoral__engine__delete_standalone_activity__pack
-                     (const Raftoral__Engine__DeleteStandaloneActivity   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__delete_standalone_activity__pack_to_buffer
-                     (const Raftoral__Engine__DeleteStandaloneActivity   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DeleteStandaloneActivity *
        raftoral__engine__delete_standalone_activity__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__delete_standalone_activity__free_unpacked
-                     (Raftoral__Engine__DeleteStandaloneActivity *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StandaloneActivity__Cancellation methods */
 void   raftoral__engine__standalone_activity__cancellation__init
                      (Raftoral__Engine__StandaloneActivity__Cancellation         *message);
 /* Raftoral__Engine__StandaloneActivity methods */
 void   raftoral__engine__standalone_activity__init
                      (Raftoral__Engine__StandaloneActivity         *message);
-size_t raftoral__engine__standalone_activity__get_packed_size
-                     (const Raftoral__Engine__StandaloneActivity   *message);
-size_t raftoral__engine__standalone_activity__pack
-                     (const Raftoral__Engine__StandaloneActivity   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__standalone_activity__pack_to_buffer
-                     (const Raftoral__Engine__StandaloneActivity   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__StandaloneActivity *
        raftoral__engine__standalone_activity__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__standalone_activity__free_unpacked
-                     (Raftoral__Engine__StandaloneActivity *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StartStandaloneOperation methods */
 void   raftoral__engine__start_standalone_operation__init
                      (Raftoral__Engine__StartStandaloneOperation         *message);
-size_t raftoral__engine__start_standalone_operation__get_packed_size
-                     (const Raftoral__Engine__StartStandaloneOperation   *message);
-size_t raftoral__engine__start_standalone_operation__pack
-                     (const Raftoral__Engine__StartStandaloneOperation   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__start_standalone_operation__pack_to_buffer
-                     (const Raftoral__Engine__StartStandaloneOperation   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__StartStandaloneOperation *
        raftoral__engine__start_standalone_operation__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__start_standalone_operation__free_unpacked
-                     (Raftoral__Engine__StartStandaloneOperation *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__CancelStandaloneOperation methods */
 void   raftoral__engine__cancel_standalone_operation__init
                      (Raftoral__Engine__CancelStandaloneOperation         *message);
-size_t raftoral__engine__cancel_standalone_operation__get_packed_size
-                     (const Raftoral__Engine__CancelStandaloneOperation   *message);
-size_t raftoral__engine__cancel_standalone_operation__pack
-                     (const Raftoral__Engine__CancelStandaloneOperation   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__cancel_standalone_operation__pack_to_buffer
-                     (const Raftoral__Engine__CancelStandaloneOperation   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__CancelStandaloneOperation *
        raftoral__engine__cancel_standalone_operation__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__cancel_standalone_operation__free_unpacked
-                     (Raftoral__Engine__CancelStandaloneOperation *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__TerminateStandaloneOperation methods */
 void   raftoral__engine__terminate_standalone_operation__init
                      (Raftoral__Engine__TerminateStandaloneOperation         *message);
-size_t raftoral__engine__terminate_standalone_operation__get_packed_size
-                     (const Raftoral__Engine__TerminateStandaloneOperation   *message);
-size_t raftoral__engine__terminate_standalone_operation__pack
-                     (const Raftoral__Engine__TerminateStandaloneOperation   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__terminate_standalone_operation__pack_to_buffer
-                     (const Raftoral__Engine__TerminateStandaloneOperation   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__TerminateStandaloneOperation *
        raftoral__engine__terminate_standalone_operation__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__terminate_standalone_operation__free_unpacked
-                     (Raftoral__Engine__TerminateStandaloneOperation *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DeleteStandaloneOperation methods */
 void   raftoral__engine__delete_standalone_operation__init
                      (Raftoral__Engine__DeleteStandaloneOperation         *message);
-size_t raftoral__engine__delete_standalone_operation__get_packed_size
-                     (const Raftoral__Engine__DeleteStandaloneOperation   *message);
-size_t raftoral__engine__delete_standalone_operation__pack
-                     (const Raftoral__Engine__DeleteStandaloneOperation   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__delete_standalone_operation__pack_to_buffer
-                     (const Raftoral__Engine__DeleteStandaloneOperation   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DeleteStandaloneOperation *
        raftoral__engine__delete_standalone_operation__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__delete_standalone_operation__free_unpacked
-                     (Raftoral__Engine__DeleteStandaloneOperation *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StandaloneOperation methods */
 void   raftoral__engine__standalone_operation__init
                      (Raftoral__Engine__StandaloneOperation         *message);
-size_t raftoral__engine__standalone_operation__get_packed_size
-                     (const Raftoral__Engine__StandaloneOperation   *message);
-size_t raftoral__engine__standalone_operation__pack
-                     (const Raftoral__Engine__StandaloneOperation   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__standalone_operation__pack_to_buffer
-                     (const Raftoral__Engine__StandaloneOperation   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__StandaloneOperation *
        raftoral__engine__standalone_operation__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__standalone_operation__free_unpacked
-                     (Raftoral__Engine__StandaloneOperation *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Engine__StartStandaloneActivity_Closure)

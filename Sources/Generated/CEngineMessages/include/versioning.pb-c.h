@@ -241,101 +241,46 @@ struct  Raftoral__Engine__RunVersioning
 /* Raftoral__Engine__DeploymentRecord methods */
 void   raftoral__engine__deployment_record__init
                      (Raftoral__Engine__DeploymentRecord         *message);
-size_t raftoral__engine__deployment_record__get_packed_size
-                     (const Raftoral__Engine__DeploymentRecord   *message);
-size_t raftoral__engine__deployment_record__pack
-                     (const Raftoral__Engine__DeploymentRecord   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__deployment_record__pack_to_buffer
-                     (const Raftoral__Engine__DeploymentRecord   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DeploymentRecord *
        raftoral__engine__deployment_record__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__deployment_record__free_unpacked
-                     (Raftoral__Engine__DeploymentRecord *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DeploymentRouting methods */
 void   raftoral__engine__deployment_routing__init
                      (Raftoral__Engine__DeploymentRouting         *message);
-size_t raftoral__engine__deployment_routing__get_packed_size
-                     (const Raftoral__Engine__DeploymentRouting   *message);
-size_t raftoral__engine__deployment_routing__pack
-                     (const Raftoral__Engine__DeploymentRouting   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__deployment_routing__pack_to_buffer
-                     (const Raftoral__Engine__DeploymentRouting   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__DeploymentRouting *
        raftoral__engine__deployment_routing__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__deployment_routing__free_unpacked
-                     (Raftoral__Engine__DeploymentRouting *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__VersionRecord__MetadataEntry methods */
 void   raftoral__engine__version_record__metadata_entry__init
                      (Raftoral__Engine__VersionRecord__MetadataEntry         *message);
 /* Raftoral__Engine__VersionRecord methods */
 void   raftoral__engine__version_record__init
                      (Raftoral__Engine__VersionRecord         *message);
-size_t raftoral__engine__version_record__get_packed_size
-                     (const Raftoral__Engine__VersionRecord   *message);
-size_t raftoral__engine__version_record__pack
-                     (const Raftoral__Engine__VersionRecord   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__version_record__pack_to_buffer
-                     (const Raftoral__Engine__VersionRecord   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__VersionRecord *
        raftoral__engine__version_record__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__version_record__free_unpacked
-                     (Raftoral__Engine__VersionRecord *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__VersionQueue methods */
 void   raftoral__engine__version_queue__init
                      (Raftoral__Engine__VersionQueue         *message);
-size_t raftoral__engine__version_queue__get_packed_size
-                     (const Raftoral__Engine__VersionQueue   *message);
-size_t raftoral__engine__version_queue__pack
-                     (const Raftoral__Engine__VersionQueue   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__version_queue__pack_to_buffer
-                     (const Raftoral__Engine__VersionQueue   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__VersionQueue *
        raftoral__engine__version_queue__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__version_queue__free_unpacked
-                     (Raftoral__Engine__VersionQueue *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RunVersioning methods */
 void   raftoral__engine__run_versioning__init
                      (Raftoral__Engine__RunVersioning         *message);
-size_t raftoral__engine__run_versioning__get_packed_size
-                     (const Raftoral__Engine__RunVersioning   *message);
-size_t raftoral__engine__run_versioning__pack
-                     (const Raftoral__Engine__RunVersioning   *message,
-                      uint8_t             *out);
-size_t raftoral__engine__run_versioning__pack_to_buffer
-                     (const Raftoral__Engine__RunVersioning   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Engine__RunVersioning *
        raftoral__engine__run_versioning__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__engine__run_versioning__free_unpacked
-                     (Raftoral__Engine__RunVersioning *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Engine__DeploymentRecord_Closure)

@@ -2035,1314 +2035,555 @@ struct  Raftoral__ReleaseRestoredWorkResponse
 /* Raftoral__GetOverviewRequest methods */
 void   raftoral__get_overview_request__init
                      (Raftoral__GetOverviewRequest         *message);
-size_t raftoral__get_overview_request__get_packed_size
-                     (const Raftoral__GetOverviewRequest   *message);
-size_t raftoral__get_overview_request__pack
-                     (const Raftoral__GetOverviewRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_overview_request__pack_to_buffer
-                     (const Raftoral__GetOverviewRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetOverviewRequest *
        raftoral__get_overview_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_overview_request__free_unpacked
-                     (Raftoral__GetOverviewRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetGroupOverviewRequest methods */
 void   raftoral__get_group_overview_request__init
                      (Raftoral__GetGroupOverviewRequest         *message);
-size_t raftoral__get_group_overview_request__get_packed_size
-                     (const Raftoral__GetGroupOverviewRequest   *message);
-size_t raftoral__get_group_overview_request__pack
-                     (const Raftoral__GetGroupOverviewRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_group_overview_request__pack_to_buffer
-                     (const Raftoral__GetGroupOverviewRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetGroupOverviewRequest *
        raftoral__get_group_overview_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_group_overview_request__free_unpacked
-                     (Raftoral__GetGroupOverviewRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetOverviewResponse methods */
 void   raftoral__get_overview_response__init
                      (Raftoral__GetOverviewResponse         *message);
-size_t raftoral__get_overview_response__get_packed_size
-                     (const Raftoral__GetOverviewResponse   *message);
-size_t raftoral__get_overview_response__pack
-                     (const Raftoral__GetOverviewResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_overview_response__pack_to_buffer
-                     (const Raftoral__GetOverviewResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetOverviewResponse *
        raftoral__get_overview_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_overview_response__free_unpacked
-                     (Raftoral__GetOverviewResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__OverallSummary methods */
 void   raftoral__overall_summary__init
                      (Raftoral__OverallSummary         *message);
-size_t raftoral__overall_summary__get_packed_size
-                     (const Raftoral__OverallSummary   *message);
-size_t raftoral__overall_summary__pack
-                     (const Raftoral__OverallSummary   *message,
-                      uint8_t             *out);
-size_t raftoral__overall_summary__pack_to_buffer
-                     (const Raftoral__OverallSummary   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__OverallSummary *
        raftoral__overall_summary__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__overall_summary__free_unpacked
-                     (Raftoral__OverallSummary *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__NamespaceSummary methods */
 void   raftoral__namespace_summary__init
                      (Raftoral__NamespaceSummary         *message);
-size_t raftoral__namespace_summary__get_packed_size
-                     (const Raftoral__NamespaceSummary   *message);
-size_t raftoral__namespace_summary__pack
-                     (const Raftoral__NamespaceSummary   *message,
-                      uint8_t             *out);
-size_t raftoral__namespace_summary__pack_to_buffer
-                     (const Raftoral__NamespaceSummary   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__NamespaceSummary *
        raftoral__namespace_summary__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__namespace_summary__free_unpacked
-                     (Raftoral__NamespaceSummary *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FailureGroup methods */
 void   raftoral__failure_group__init
                      (Raftoral__FailureGroup         *message);
-size_t raftoral__failure_group__get_packed_size
-                     (const Raftoral__FailureGroup   *message);
-size_t raftoral__failure_group__pack
-                     (const Raftoral__FailureGroup   *message,
-                      uint8_t             *out);
-size_t raftoral__failure_group__pack_to_buffer
-                     (const Raftoral__FailureGroup   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FailureGroup *
        raftoral__failure_group__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__failure_group__free_unpacked
-                     (Raftoral__FailureGroup *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FailureMessage methods */
 void   raftoral__failure_message__init
                      (Raftoral__FailureMessage         *message);
-size_t raftoral__failure_message__get_packed_size
-                     (const Raftoral__FailureMessage   *message);
-size_t raftoral__failure_message__pack
-                     (const Raftoral__FailureMessage   *message,
-                      uint8_t             *out);
-size_t raftoral__failure_message__pack_to_buffer
-                     (const Raftoral__FailureMessage   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FailureMessage *
        raftoral__failure_message__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__failure_message__free_unpacked
-                     (Raftoral__FailureMessage *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RunFailure methods */
 void   raftoral__run_failure__init
                      (Raftoral__RunFailure         *message);
-size_t raftoral__run_failure__get_packed_size
-                     (const Raftoral__RunFailure   *message);
-size_t raftoral__run_failure__pack
-                     (const Raftoral__RunFailure   *message,
-                      uint8_t             *out);
-size_t raftoral__run_failure__pack_to_buffer
-                     (const Raftoral__RunFailure   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RunFailure *
        raftoral__run_failure__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__run_failure__free_unpacked
-                     (Raftoral__RunFailure *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetFailuresRequest methods */
 void   raftoral__get_failures_request__init
                      (Raftoral__GetFailuresRequest         *message);
-size_t raftoral__get_failures_request__get_packed_size
-                     (const Raftoral__GetFailuresRequest   *message);
-size_t raftoral__get_failures_request__pack
-                     (const Raftoral__GetFailuresRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_failures_request__pack_to_buffer
-                     (const Raftoral__GetFailuresRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetFailuresRequest *
        raftoral__get_failures_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_failures_request__free_unpacked
-                     (Raftoral__GetFailuresRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetFailuresResponse methods */
 void   raftoral__get_failures_response__init
                      (Raftoral__GetFailuresResponse         *message);
-size_t raftoral__get_failures_response__get_packed_size
-                     (const Raftoral__GetFailuresResponse   *message);
-size_t raftoral__get_failures_response__pack
-                     (const Raftoral__GetFailuresResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_failures_response__pack_to_buffer
-                     (const Raftoral__GetFailuresResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetFailuresResponse *
        raftoral__get_failures_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_failures_response__free_unpacked
-                     (Raftoral__GetFailuresResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SearchWorkflowsRequest methods */
 void   raftoral__search_workflows_request__init
                      (Raftoral__SearchWorkflowsRequest         *message);
-size_t raftoral__search_workflows_request__get_packed_size
-                     (const Raftoral__SearchWorkflowsRequest   *message);
-size_t raftoral__search_workflows_request__pack
-                     (const Raftoral__SearchWorkflowsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__search_workflows_request__pack_to_buffer
-                     (const Raftoral__SearchWorkflowsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SearchWorkflowsRequest *
        raftoral__search_workflows_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__search_workflows_request__free_unpacked
-                     (Raftoral__SearchWorkflowsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SearchWorkflowsResponse methods */
 void   raftoral__search_workflows_response__init
                      (Raftoral__SearchWorkflowsResponse         *message);
-size_t raftoral__search_workflows_response__get_packed_size
-                     (const Raftoral__SearchWorkflowsResponse   *message);
-size_t raftoral__search_workflows_response__pack
-                     (const Raftoral__SearchWorkflowsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__search_workflows_response__pack_to_buffer
-                     (const Raftoral__SearchWorkflowsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SearchWorkflowsResponse *
        raftoral__search_workflows_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__search_workflows_response__free_unpacked
-                     (Raftoral__SearchWorkflowsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CheckFilterRequest methods */
 void   raftoral__check_filter_request__init
                      (Raftoral__CheckFilterRequest         *message);
-size_t raftoral__check_filter_request__get_packed_size
-                     (const Raftoral__CheckFilterRequest   *message);
-size_t raftoral__check_filter_request__pack
-                     (const Raftoral__CheckFilterRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__check_filter_request__pack_to_buffer
-                     (const Raftoral__CheckFilterRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CheckFilterRequest *
        raftoral__check_filter_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__check_filter_request__free_unpacked
-                     (Raftoral__CheckFilterRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CheckFilterResponse methods */
 void   raftoral__check_filter_response__init
                      (Raftoral__CheckFilterResponse         *message);
-size_t raftoral__check_filter_response__get_packed_size
-                     (const Raftoral__CheckFilterResponse   *message);
-size_t raftoral__check_filter_response__pack
-                     (const Raftoral__CheckFilterResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__check_filter_response__pack_to_buffer
-                     (const Raftoral__CheckFilterResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CheckFilterResponse *
        raftoral__check_filter_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__check_filter_response__free_unpacked
-                     (Raftoral__CheckFilterResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PlanRepairRequest methods */
 void   raftoral__plan_repair_request__init
                      (Raftoral__PlanRepairRequest         *message);
-size_t raftoral__plan_repair_request__get_packed_size
-                     (const Raftoral__PlanRepairRequest   *message);
-size_t raftoral__plan_repair_request__pack
-                     (const Raftoral__PlanRepairRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__plan_repair_request__pack_to_buffer
-                     (const Raftoral__PlanRepairRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PlanRepairRequest *
        raftoral__plan_repair_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__plan_repair_request__free_unpacked
-                     (Raftoral__PlanRepairRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RepairPlan methods */
 void   raftoral__repair_plan__init
                      (Raftoral__RepairPlan         *message);
-size_t raftoral__repair_plan__get_packed_size
-                     (const Raftoral__RepairPlan   *message);
-size_t raftoral__repair_plan__pack
-                     (const Raftoral__RepairPlan   *message,
-                      uint8_t             *out);
-size_t raftoral__repair_plan__pack_to_buffer
-                     (const Raftoral__RepairPlan   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RepairPlan *
        raftoral__repair_plan__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__repair_plan__free_unpacked
-                     (Raftoral__RepairPlan *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Advice methods */
 void   raftoral__advice__init
                      (Raftoral__Advice         *message);
-size_t raftoral__advice__get_packed_size
-                     (const Raftoral__Advice   *message);
-size_t raftoral__advice__pack
-                     (const Raftoral__Advice   *message,
-                      uint8_t             *out);
-size_t raftoral__advice__pack_to_buffer
-                     (const Raftoral__Advice   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Advice *
        raftoral__advice__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__advice__free_unpacked
-                     (Raftoral__Advice *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PlanCopyRequest methods */
 void   raftoral__plan_copy_request__init
                      (Raftoral__PlanCopyRequest         *message);
-size_t raftoral__plan_copy_request__get_packed_size
-                     (const Raftoral__PlanCopyRequest   *message);
-size_t raftoral__plan_copy_request__pack
-                     (const Raftoral__PlanCopyRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__plan_copy_request__pack_to_buffer
-                     (const Raftoral__PlanCopyRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PlanCopyRequest *
        raftoral__plan_copy_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__plan_copy_request__free_unpacked
-                     (Raftoral__PlanCopyRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PlanCopyResponse methods */
 void   raftoral__plan_copy_response__init
                      (Raftoral__PlanCopyResponse         *message);
-size_t raftoral__plan_copy_response__get_packed_size
-                     (const Raftoral__PlanCopyResponse   *message);
-size_t raftoral__plan_copy_response__pack
-                     (const Raftoral__PlanCopyResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__plan_copy_response__pack_to_buffer
-                     (const Raftoral__PlanCopyResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PlanCopyResponse *
        raftoral__plan_copy_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__plan_copy_response__free_unpacked
-                     (Raftoral__PlanCopyResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DismissFailureRequest methods */
 void   raftoral__dismiss_failure_request__init
                      (Raftoral__DismissFailureRequest         *message);
-size_t raftoral__dismiss_failure_request__get_packed_size
-                     (const Raftoral__DismissFailureRequest   *message);
-size_t raftoral__dismiss_failure_request__pack
-                     (const Raftoral__DismissFailureRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__dismiss_failure_request__pack_to_buffer
-                     (const Raftoral__DismissFailureRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DismissFailureRequest *
        raftoral__dismiss_failure_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__dismiss_failure_request__free_unpacked
-                     (Raftoral__DismissFailureRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DismissFailureResponse methods */
 void   raftoral__dismiss_failure_response__init
                      (Raftoral__DismissFailureResponse         *message);
-size_t raftoral__dismiss_failure_response__get_packed_size
-                     (const Raftoral__DismissFailureResponse   *message);
-size_t raftoral__dismiss_failure_response__pack
-                     (const Raftoral__DismissFailureResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__dismiss_failure_response__pack_to_buffer
-                     (const Raftoral__DismissFailureResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DismissFailureResponse *
        raftoral__dismiss_failure_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__dismiss_failure_response__free_unpacked
-                     (Raftoral__DismissFailureResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StartBatchDismissalRequest methods */
 void   raftoral__start_batch_dismissal_request__init
                      (Raftoral__StartBatchDismissalRequest         *message);
-size_t raftoral__start_batch_dismissal_request__get_packed_size
-                     (const Raftoral__StartBatchDismissalRequest   *message);
-size_t raftoral__start_batch_dismissal_request__pack
-                     (const Raftoral__StartBatchDismissalRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__start_batch_dismissal_request__pack_to_buffer
-                     (const Raftoral__StartBatchDismissalRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StartBatchDismissalRequest *
        raftoral__start_batch_dismissal_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__start_batch_dismissal_request__free_unpacked
-                     (Raftoral__StartBatchDismissalRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StartBatchDismissalResponse methods */
 void   raftoral__start_batch_dismissal_response__init
                      (Raftoral__StartBatchDismissalResponse         *message);
-size_t raftoral__start_batch_dismissal_response__get_packed_size
-                     (const Raftoral__StartBatchDismissalResponse   *message);
-size_t raftoral__start_batch_dismissal_response__pack
-                     (const Raftoral__StartBatchDismissalResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__start_batch_dismissal_response__pack_to_buffer
-                     (const Raftoral__StartBatchDismissalResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StartBatchDismissalResponse *
        raftoral__start_batch_dismissal_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__start_batch_dismissal_response__free_unpacked
-                     (Raftoral__StartBatchDismissalResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StartBatchResetRequest methods */
 void   raftoral__start_batch_reset_request__init
                      (Raftoral__StartBatchResetRequest         *message);
-size_t raftoral__start_batch_reset_request__get_packed_size
-                     (const Raftoral__StartBatchResetRequest   *message);
-size_t raftoral__start_batch_reset_request__pack
-                     (const Raftoral__StartBatchResetRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__start_batch_reset_request__pack_to_buffer
-                     (const Raftoral__StartBatchResetRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StartBatchResetRequest *
        raftoral__start_batch_reset_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__start_batch_reset_request__free_unpacked
-                     (Raftoral__StartBatchResetRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StartBatchResetResponse methods */
 void   raftoral__start_batch_reset_response__init
                      (Raftoral__StartBatchResetResponse         *message);
-size_t raftoral__start_batch_reset_response__get_packed_size
-                     (const Raftoral__StartBatchResetResponse   *message);
-size_t raftoral__start_batch_reset_response__pack
-                     (const Raftoral__StartBatchResetResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__start_batch_reset_response__pack_to_buffer
-                     (const Raftoral__StartBatchResetResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StartBatchResetResponse *
        raftoral__start_batch_reset_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__start_batch_reset_response__free_unpacked
-                     (Raftoral__StartBatchResetResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RepairChange methods */
 void   raftoral__repair_change__init
                      (Raftoral__RepairChange         *message);
-size_t raftoral__repair_change__get_packed_size
-                     (const Raftoral__RepairChange   *message);
-size_t raftoral__repair_change__pack
-                     (const Raftoral__RepairChange   *message,
-                      uint8_t             *out);
-size_t raftoral__repair_change__pack_to_buffer
-                     (const Raftoral__RepairChange   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RepairChange *
        raftoral__repair_change__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__repair_change__free_unpacked
-                     (Raftoral__RepairChange *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RepeatedStep methods */
 void   raftoral__repeated_step__init
                      (Raftoral__RepeatedStep         *message);
-size_t raftoral__repeated_step__get_packed_size
-                     (const Raftoral__RepeatedStep   *message);
-size_t raftoral__repeated_step__pack
-                     (const Raftoral__RepeatedStep   *message,
-                      uint8_t             *out);
-size_t raftoral__repeated_step__pack_to_buffer
-                     (const Raftoral__RepeatedStep   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RepeatedStep *
        raftoral__repeated_step__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__repeated_step__free_unpacked
-                     (Raftoral__RepeatedStep *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RepairRunRequest methods */
 void   raftoral__repair_run_request__init
                      (Raftoral__RepairRunRequest         *message);
-size_t raftoral__repair_run_request__get_packed_size
-                     (const Raftoral__RepairRunRequest   *message);
-size_t raftoral__repair_run_request__pack
-                     (const Raftoral__RepairRunRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__repair_run_request__pack_to_buffer
-                     (const Raftoral__RepairRunRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RepairRunRequest *
        raftoral__repair_run_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__repair_run_request__free_unpacked
-                     (Raftoral__RepairRunRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RepairRunResponse methods */
 void   raftoral__repair_run_response__init
                      (Raftoral__RepairRunResponse         *message);
-size_t raftoral__repair_run_response__get_packed_size
-                     (const Raftoral__RepairRunResponse   *message);
-size_t raftoral__repair_run_response__pack
-                     (const Raftoral__RepairRunResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__repair_run_response__pack_to_buffer
-                     (const Raftoral__RepairRunResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RepairRunResponse *
        raftoral__repair_run_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__repair_run_response__free_unpacked
-                     (Raftoral__RepairRunResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PlanBatchRepairRequest methods */
 void   raftoral__plan_batch_repair_request__init
                      (Raftoral__PlanBatchRepairRequest         *message);
-size_t raftoral__plan_batch_repair_request__get_packed_size
-                     (const Raftoral__PlanBatchRepairRequest   *message);
-size_t raftoral__plan_batch_repair_request__pack
-                     (const Raftoral__PlanBatchRepairRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__plan_batch_repair_request__pack_to_buffer
-                     (const Raftoral__PlanBatchRepairRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PlanBatchRepairRequest *
        raftoral__plan_batch_repair_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__plan_batch_repair_request__free_unpacked
-                     (Raftoral__PlanBatchRepairRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PlanBatchRepairResponse methods */
 void   raftoral__plan_batch_repair_response__init
                      (Raftoral__PlanBatchRepairResponse         *message);
-size_t raftoral__plan_batch_repair_response__get_packed_size
-                     (const Raftoral__PlanBatchRepairResponse   *message);
-size_t raftoral__plan_batch_repair_response__pack
-                     (const Raftoral__PlanBatchRepairResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__plan_batch_repair_response__pack_to_buffer
-                     (const Raftoral__PlanBatchRepairResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PlanBatchRepairResponse *
        raftoral__plan_batch_repair_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__plan_batch_repair_response__free_unpacked
-                     (Raftoral__PlanBatchRepairResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StartBatchRepairRequest methods */
 void   raftoral__start_batch_repair_request__init
                      (Raftoral__StartBatchRepairRequest         *message);
-size_t raftoral__start_batch_repair_request__get_packed_size
-                     (const Raftoral__StartBatchRepairRequest   *message);
-size_t raftoral__start_batch_repair_request__pack
-                     (const Raftoral__StartBatchRepairRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__start_batch_repair_request__pack_to_buffer
-                     (const Raftoral__StartBatchRepairRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StartBatchRepairRequest *
        raftoral__start_batch_repair_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__start_batch_repair_request__free_unpacked
-                     (Raftoral__StartBatchRepairRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StartBatchRepairResponse methods */
 void   raftoral__start_batch_repair_response__init
                      (Raftoral__StartBatchRepairResponse         *message);
-size_t raftoral__start_batch_repair_response__get_packed_size
-                     (const Raftoral__StartBatchRepairResponse   *message);
-size_t raftoral__start_batch_repair_response__pack
-                     (const Raftoral__StartBatchRepairResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__start_batch_repair_response__pack_to_buffer
-                     (const Raftoral__StartBatchRepairResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StartBatchRepairResponse *
        raftoral__start_batch_repair_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__start_batch_repair_response__free_unpacked
-                     (Raftoral__StartBatchRepairResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StartBatchPauseRequest methods */
 void   raftoral__start_batch_pause_request__init
                      (Raftoral__StartBatchPauseRequest         *message);
-size_t raftoral__start_batch_pause_request__get_packed_size
-                     (const Raftoral__StartBatchPauseRequest   *message);
-size_t raftoral__start_batch_pause_request__pack
-                     (const Raftoral__StartBatchPauseRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__start_batch_pause_request__pack_to_buffer
-                     (const Raftoral__StartBatchPauseRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StartBatchPauseRequest *
        raftoral__start_batch_pause_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__start_batch_pause_request__free_unpacked
-                     (Raftoral__StartBatchPauseRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StartBatchPauseResponse methods */
 void   raftoral__start_batch_pause_response__init
                      (Raftoral__StartBatchPauseResponse         *message);
-size_t raftoral__start_batch_pause_response__get_packed_size
-                     (const Raftoral__StartBatchPauseResponse   *message);
-size_t raftoral__start_batch_pause_response__pack
-                     (const Raftoral__StartBatchPauseResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__start_batch_pause_response__pack_to_buffer
-                     (const Raftoral__StartBatchPauseResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StartBatchPauseResponse *
        raftoral__start_batch_pause_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__start_batch_pause_response__free_unpacked
-                     (Raftoral__StartBatchPauseResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SelectBatchRunsRequest methods */
 void   raftoral__select_batch_runs_request__init
                      (Raftoral__SelectBatchRunsRequest         *message);
-size_t raftoral__select_batch_runs_request__get_packed_size
-                     (const Raftoral__SelectBatchRunsRequest   *message);
-size_t raftoral__select_batch_runs_request__pack
-                     (const Raftoral__SelectBatchRunsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__select_batch_runs_request__pack_to_buffer
-                     (const Raftoral__SelectBatchRunsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SelectBatchRunsRequest *
        raftoral__select_batch_runs_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__select_batch_runs_request__free_unpacked
-                     (Raftoral__SelectBatchRunsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SelectBatchRunsResponse methods */
 void   raftoral__select_batch_runs_response__init
                      (Raftoral__SelectBatchRunsResponse         *message);
-size_t raftoral__select_batch_runs_response__get_packed_size
-                     (const Raftoral__SelectBatchRunsResponse   *message);
-size_t raftoral__select_batch_runs_response__pack
-                     (const Raftoral__SelectBatchRunsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__select_batch_runs_response__pack_to_buffer
-                     (const Raftoral__SelectBatchRunsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SelectBatchRunsResponse *
        raftoral__select_batch_runs_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__select_batch_runs_response__free_unpacked
-                     (Raftoral__SelectBatchRunsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__NamespaceUsage methods */
 void   raftoral__namespace_usage__init
                      (Raftoral__NamespaceUsage         *message);
-size_t raftoral__namespace_usage__get_packed_size
-                     (const Raftoral__NamespaceUsage   *message);
-size_t raftoral__namespace_usage__pack
-                     (const Raftoral__NamespaceUsage   *message,
-                      uint8_t             *out);
-size_t raftoral__namespace_usage__pack_to_buffer
-                     (const Raftoral__NamespaceUsage   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__NamespaceUsage *
        raftoral__namespace_usage__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__namespace_usage__free_unpacked
-                     (Raftoral__NamespaceUsage *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Problem methods */
 void   raftoral__problem__init
                      (Raftoral__Problem         *message);
-size_t raftoral__problem__get_packed_size
-                     (const Raftoral__Problem   *message);
-size_t raftoral__problem__pack
-                     (const Raftoral__Problem   *message,
-                      uint8_t             *out);
-size_t raftoral__problem__pack_to_buffer
-                     (const Raftoral__Problem   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Problem *
        raftoral__problem__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__problem__free_unpacked
-                     (Raftoral__Problem *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__WaitCount methods */
 void   raftoral__wait_count__init
                      (Raftoral__WaitCount         *message);
-size_t raftoral__wait_count__get_packed_size
-                     (const Raftoral__WaitCount   *message);
-size_t raftoral__wait_count__pack
-                     (const Raftoral__WaitCount   *message,
-                      uint8_t             *out);
-size_t raftoral__wait_count__pack_to_buffer
-                     (const Raftoral__WaitCount   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__WaitCount *
        raftoral__wait_count__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__wait_count__free_unpacked
-                     (Raftoral__WaitCount *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__TypeReport methods */
 void   raftoral__type_report__init
                      (Raftoral__TypeReport         *message);
-size_t raftoral__type_report__get_packed_size
-                     (const Raftoral__TypeReport   *message);
-size_t raftoral__type_report__pack
-                     (const Raftoral__TypeReport   *message,
-                      uint8_t             *out);
-size_t raftoral__type_report__pack_to_buffer
-                     (const Raftoral__TypeReport   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TypeReport *
        raftoral__type_report__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__type_report__free_unpacked
-                     (Raftoral__TypeReport *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ClusterReport methods */
 void   raftoral__cluster_report__init
                      (Raftoral__ClusterReport         *message);
-size_t raftoral__cluster_report__get_packed_size
-                     (const Raftoral__ClusterReport   *message);
-size_t raftoral__cluster_report__pack
-                     (const Raftoral__ClusterReport   *message,
-                      uint8_t             *out);
-size_t raftoral__cluster_report__pack_to_buffer
-                     (const Raftoral__ClusterReport   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ClusterReport *
        raftoral__cluster_report__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__cluster_report__free_unpacked
-                     (Raftoral__ClusterReport *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GroupReport methods */
 void   raftoral__group_report__init
                      (Raftoral__GroupReport         *message);
-size_t raftoral__group_report__get_packed_size
-                     (const Raftoral__GroupReport   *message);
-size_t raftoral__group_report__pack
-                     (const Raftoral__GroupReport   *message,
-                      uint8_t             *out);
-size_t raftoral__group_report__pack_to_buffer
-                     (const Raftoral__GroupReport   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GroupReport *
        raftoral__group_report__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__group_report__free_unpacked
-                     (Raftoral__GroupReport *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__NodeReport methods */
 void   raftoral__node_report__init
                      (Raftoral__NodeReport         *message);
-size_t raftoral__node_report__get_packed_size
-                     (const Raftoral__NodeReport   *message);
-size_t raftoral__node_report__pack
-                     (const Raftoral__NodeReport   *message,
-                      uint8_t             *out);
-size_t raftoral__node_report__pack_to_buffer
-                     (const Raftoral__NodeReport   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__NodeReport *
        raftoral__node_report__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__node_report__free_unpacked
-                     (Raftoral__NodeReport *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__NodeFacts methods */
 void   raftoral__node_facts__init
                      (Raftoral__NodeFacts         *message);
-size_t raftoral__node_facts__get_packed_size
-                     (const Raftoral__NodeFacts   *message);
-size_t raftoral__node_facts__pack
-                     (const Raftoral__NodeFacts   *message,
-                      uint8_t             *out);
-size_t raftoral__node_facts__pack_to_buffer
-                     (const Raftoral__NodeFacts   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__NodeFacts *
        raftoral__node_facts__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__node_facts__free_unpacked
-                     (Raftoral__NodeFacts *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ClusterEvent methods */
 void   raftoral__cluster_event__init
                      (Raftoral__ClusterEvent         *message);
-size_t raftoral__cluster_event__get_packed_size
-                     (const Raftoral__ClusterEvent   *message);
-size_t raftoral__cluster_event__pack
-                     (const Raftoral__ClusterEvent   *message,
-                      uint8_t             *out);
-size_t raftoral__cluster_event__pack_to_buffer
-                     (const Raftoral__ClusterEvent   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ClusterEvent *
        raftoral__cluster_event__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__cluster_event__free_unpacked
-                     (Raftoral__ClusterEvent *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetWaitsRequest methods */
 void   raftoral__get_waits_request__init
                      (Raftoral__GetWaitsRequest         *message);
-size_t raftoral__get_waits_request__get_packed_size
-                     (const Raftoral__GetWaitsRequest   *message);
-size_t raftoral__get_waits_request__pack
-                     (const Raftoral__GetWaitsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_waits_request__pack_to_buffer
-                     (const Raftoral__GetWaitsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetWaitsRequest *
        raftoral__get_waits_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_waits_request__free_unpacked
-                     (Raftoral__GetWaitsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetWaitsResponse methods */
 void   raftoral__get_waits_response__init
                      (Raftoral__GetWaitsResponse         *message);
-size_t raftoral__get_waits_response__get_packed_size
-                     (const Raftoral__GetWaitsResponse   *message);
-size_t raftoral__get_waits_response__pack
-                     (const Raftoral__GetWaitsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_waits_response__pack_to_buffer
-                     (const Raftoral__GetWaitsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetWaitsResponse *
        raftoral__get_waits_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_waits_response__free_unpacked
-                     (Raftoral__GetWaitsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RunWait methods */
 void   raftoral__run_wait__init
                      (Raftoral__RunWait         *message);
-size_t raftoral__run_wait__get_packed_size
-                     (const Raftoral__RunWait   *message);
-size_t raftoral__run_wait__pack
-                     (const Raftoral__RunWait   *message,
-                      uint8_t             *out);
-size_t raftoral__run_wait__pack_to_buffer
-                     (const Raftoral__RunWait   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RunWait *
        raftoral__run_wait__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__run_wait__free_unpacked
-                     (Raftoral__RunWait *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StuckChild methods */
 void   raftoral__stuck_child__init
                      (Raftoral__StuckChild         *message);
-size_t raftoral__stuck_child__get_packed_size
-                     (const Raftoral__StuckChild   *message);
-size_t raftoral__stuck_child__pack
-                     (const Raftoral__StuckChild   *message,
-                      uint8_t             *out);
-size_t raftoral__stuck_child__pack_to_buffer
-                     (const Raftoral__StuckChild   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StuckChild *
        raftoral__stuck_child__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__stuck_child__free_unpacked
-                     (Raftoral__StuckChild *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListQueuesRequest methods */
 void   raftoral__list_queues_request__init
                      (Raftoral__ListQueuesRequest         *message);
-size_t raftoral__list_queues_request__get_packed_size
-                     (const Raftoral__ListQueuesRequest   *message);
-size_t raftoral__list_queues_request__pack
-                     (const Raftoral__ListQueuesRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__list_queues_request__pack_to_buffer
-                     (const Raftoral__ListQueuesRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListQueuesRequest *
        raftoral__list_queues_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_queues_request__free_unpacked
-                     (Raftoral__ListQueuesRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListQueuesResponse methods */
 void   raftoral__list_queues_response__init
                      (Raftoral__ListQueuesResponse         *message);
-size_t raftoral__list_queues_response__get_packed_size
-                     (const Raftoral__ListQueuesResponse   *message);
-size_t raftoral__list_queues_response__pack
-                     (const Raftoral__ListQueuesResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__list_queues_response__pack_to_buffer
-                     (const Raftoral__ListQueuesResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListQueuesResponse *
        raftoral__list_queues_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_queues_response__free_unpacked
-                     (Raftoral__ListQueuesResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__QueueReport methods */
 void   raftoral__queue_report__init
                      (Raftoral__QueueReport         *message);
-size_t raftoral__queue_report__get_packed_size
-                     (const Raftoral__QueueReport   *message);
-size_t raftoral__queue_report__pack
-                     (const Raftoral__QueueReport   *message,
-                      uint8_t             *out);
-size_t raftoral__queue_report__pack_to_buffer
-                     (const Raftoral__QueueReport   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__QueueReport *
        raftoral__queue_report__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__queue_report__free_unpacked
-                     (Raftoral__QueueReport *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__QueuePoller methods */
 void   raftoral__queue_poller__init
                      (Raftoral__QueuePoller         *message);
-size_t raftoral__queue_poller__get_packed_size
-                     (const Raftoral__QueuePoller   *message);
-size_t raftoral__queue_poller__pack
-                     (const Raftoral__QueuePoller   *message,
-                      uint8_t             *out);
-size_t raftoral__queue_poller__pack_to_buffer
-                     (const Raftoral__QueuePoller   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__QueuePoller *
        raftoral__queue_poller__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__queue_poller__free_unpacked
-                     (Raftoral__QueuePoller *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ResendCallbacksRequest methods */
 void   raftoral__resend_callbacks_request__init
                      (Raftoral__ResendCallbacksRequest         *message);
-size_t raftoral__resend_callbacks_request__get_packed_size
-                     (const Raftoral__ResendCallbacksRequest   *message);
-size_t raftoral__resend_callbacks_request__pack
-                     (const Raftoral__ResendCallbacksRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__resend_callbacks_request__pack_to_buffer
-                     (const Raftoral__ResendCallbacksRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ResendCallbacksRequest *
        raftoral__resend_callbacks_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__resend_callbacks_request__free_unpacked
-                     (Raftoral__ResendCallbacksRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ResendCallbacksResponse methods */
 void   raftoral__resend_callbacks_response__init
                      (Raftoral__ResendCallbacksResponse         *message);
-size_t raftoral__resend_callbacks_response__get_packed_size
-                     (const Raftoral__ResendCallbacksResponse   *message);
-size_t raftoral__resend_callbacks_response__pack
-                     (const Raftoral__ResendCallbacksResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__resend_callbacks_response__pack_to_buffer
-                     (const Raftoral__ResendCallbacksResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ResendCallbacksResponse *
        raftoral__resend_callbacks_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__resend_callbacks_response__free_unpacked
-                     (Raftoral__ResendCallbacksResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetPollersRequest methods */
 void   raftoral__get_pollers_request__init
                      (Raftoral__GetPollersRequest         *message);
-size_t raftoral__get_pollers_request__get_packed_size
-                     (const Raftoral__GetPollersRequest   *message);
-size_t raftoral__get_pollers_request__pack
-                     (const Raftoral__GetPollersRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_pollers_request__pack_to_buffer
-                     (const Raftoral__GetPollersRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetPollersRequest *
        raftoral__get_pollers_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_pollers_request__free_unpacked
-                     (Raftoral__GetPollersRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetPollersResponse methods */
 void   raftoral__get_pollers_response__init
                      (Raftoral__GetPollersResponse         *message);
-size_t raftoral__get_pollers_response__get_packed_size
-                     (const Raftoral__GetPollersResponse   *message);
-size_t raftoral__get_pollers_response__pack
-                     (const Raftoral__GetPollersResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_pollers_response__pack_to_buffer
-                     (const Raftoral__GetPollersResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetPollersResponse *
        raftoral__get_pollers_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_pollers_response__free_unpacked
-                     (Raftoral__GetPollersResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PolledQueue methods */
 void   raftoral__polled_queue__init
                      (Raftoral__PolledQueue         *message);
-size_t raftoral__polled_queue__get_packed_size
-                     (const Raftoral__PolledQueue   *message);
-size_t raftoral__polled_queue__pack
-                     (const Raftoral__PolledQueue   *message,
-                      uint8_t             *out);
-size_t raftoral__polled_queue__pack_to_buffer
-                     (const Raftoral__PolledQueue   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PolledQueue *
        raftoral__polled_queue__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__polled_queue__free_unpacked
-                     (Raftoral__PolledQueue *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__QueueVersions methods */
 void   raftoral__queue_versions__init
                      (Raftoral__QueueVersions         *message);
-size_t raftoral__queue_versions__get_packed_size
-                     (const Raftoral__QueueVersions   *message);
-size_t raftoral__queue_versions__pack
-                     (const Raftoral__QueueVersions   *message,
-                      uint8_t             *out);
-size_t raftoral__queue_versions__pack_to_buffer
-                     (const Raftoral__QueueVersions   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__QueueVersions *
        raftoral__queue_versions__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__queue_versions__free_unpacked
-                     (Raftoral__QueueVersions *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetNodeReportRequest methods */
 void   raftoral__get_node_report_request__init
                      (Raftoral__GetNodeReportRequest         *message);
-size_t raftoral__get_node_report_request__get_packed_size
-                     (const Raftoral__GetNodeReportRequest   *message);
-size_t raftoral__get_node_report_request__pack
-                     (const Raftoral__GetNodeReportRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_node_report_request__pack_to_buffer
-                     (const Raftoral__GetNodeReportRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetNodeReportRequest *
        raftoral__get_node_report_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_node_report_request__free_unpacked
-                     (Raftoral__GetNodeReportRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetNodeReportResponse methods */
 void   raftoral__get_node_report_response__init
                      (Raftoral__GetNodeReportResponse         *message);
-size_t raftoral__get_node_report_response__get_packed_size
-                     (const Raftoral__GetNodeReportResponse   *message);
-size_t raftoral__get_node_report_response__pack
-                     (const Raftoral__GetNodeReportResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_node_report_response__pack_to_buffer
-                     (const Raftoral__GetNodeReportResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetNodeReportResponse *
        raftoral__get_node_report_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_node_report_response__free_unpacked
-                     (Raftoral__GetNodeReportResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListLostAttemptsRequest methods */
 void   raftoral__list_lost_attempts_request__init
                      (Raftoral__ListLostAttemptsRequest         *message);
-size_t raftoral__list_lost_attempts_request__get_packed_size
-                     (const Raftoral__ListLostAttemptsRequest   *message);
-size_t raftoral__list_lost_attempts_request__pack
-                     (const Raftoral__ListLostAttemptsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__list_lost_attempts_request__pack_to_buffer
-                     (const Raftoral__ListLostAttemptsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListLostAttemptsRequest *
        raftoral__list_lost_attempts_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_lost_attempts_request__free_unpacked
-                     (Raftoral__ListLostAttemptsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListLostAttemptsResponse methods */
 void   raftoral__list_lost_attempts_response__init
                      (Raftoral__ListLostAttemptsResponse         *message);
-size_t raftoral__list_lost_attempts_response__get_packed_size
-                     (const Raftoral__ListLostAttemptsResponse   *message);
-size_t raftoral__list_lost_attempts_response__pack
-                     (const Raftoral__ListLostAttemptsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__list_lost_attempts_response__pack_to_buffer
-                     (const Raftoral__ListLostAttemptsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListLostAttemptsResponse *
        raftoral__list_lost_attempts_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_lost_attempts_response__free_unpacked
-                     (Raftoral__ListLostAttemptsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__LostAttempt methods */
 void   raftoral__lost_attempt__init
                      (Raftoral__LostAttempt         *message);
-size_t raftoral__lost_attempt__get_packed_size
-                     (const Raftoral__LostAttempt   *message);
-size_t raftoral__lost_attempt__pack
-                     (const Raftoral__LostAttempt   *message,
-                      uint8_t             *out);
-size_t raftoral__lost_attempt__pack_to_buffer
-                     (const Raftoral__LostAttempt   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__LostAttempt *
        raftoral__lost_attempt__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__lost_attempt__free_unpacked
-                     (Raftoral__LostAttempt *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DecideLostAttemptRequest methods */
 void   raftoral__decide_lost_attempt_request__init
                      (Raftoral__DecideLostAttemptRequest         *message);
-size_t raftoral__decide_lost_attempt_request__get_packed_size
-                     (const Raftoral__DecideLostAttemptRequest   *message);
-size_t raftoral__decide_lost_attempt_request__pack
-                     (const Raftoral__DecideLostAttemptRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__decide_lost_attempt_request__pack_to_buffer
-                     (const Raftoral__DecideLostAttemptRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DecideLostAttemptRequest *
        raftoral__decide_lost_attempt_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__decide_lost_attempt_request__free_unpacked
-                     (Raftoral__DecideLostAttemptRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DecideLostAttemptResponse methods */
 void   raftoral__decide_lost_attempt_response__init
                      (Raftoral__DecideLostAttemptResponse         *message);
-size_t raftoral__decide_lost_attempt_response__get_packed_size
-                     (const Raftoral__DecideLostAttemptResponse   *message);
-size_t raftoral__decide_lost_attempt_response__pack
-                     (const Raftoral__DecideLostAttemptResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__decide_lost_attempt_response__pack_to_buffer
-                     (const Raftoral__DecideLostAttemptResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DecideLostAttemptResponse *
        raftoral__decide_lost_attempt_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__decide_lost_attempt_response__free_unpacked
-                     (Raftoral__DecideLostAttemptResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReleaseRestoredWorkRequest methods */
 void   raftoral__release_restored_work_request__init
                      (Raftoral__ReleaseRestoredWorkRequest         *message);
-size_t raftoral__release_restored_work_request__get_packed_size
-                     (const Raftoral__ReleaseRestoredWorkRequest   *message);
-size_t raftoral__release_restored_work_request__pack
-                     (const Raftoral__ReleaseRestoredWorkRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__release_restored_work_request__pack_to_buffer
-                     (const Raftoral__ReleaseRestoredWorkRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReleaseRestoredWorkRequest *
        raftoral__release_restored_work_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__release_restored_work_request__free_unpacked
-                     (Raftoral__ReleaseRestoredWorkRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReleaseRestoredWorkResponse methods */
 void   raftoral__release_restored_work_response__init
                      (Raftoral__ReleaseRestoredWorkResponse         *message);
-size_t raftoral__release_restored_work_response__get_packed_size
-                     (const Raftoral__ReleaseRestoredWorkResponse   *message);
-size_t raftoral__release_restored_work_response__pack
-                     (const Raftoral__ReleaseRestoredWorkResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__release_restored_work_response__pack_to_buffer
-                     (const Raftoral__ReleaseRestoredWorkResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReleaseRestoredWorkResponse *
        raftoral__release_restored_work_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__release_restored_work_response__free_unpacked
-                     (Raftoral__ReleaseRestoredWorkResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__GetOverviewRequest_Closure)

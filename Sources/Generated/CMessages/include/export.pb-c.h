@@ -315,250 +315,107 @@ struct  Raftoral__SyncImportResponse
 /* Raftoral__ExportRunsRequest methods */
 void   raftoral__export_runs_request__init
                      (Raftoral__ExportRunsRequest         *message);
-size_t raftoral__export_runs_request__get_packed_size
-                     (const Raftoral__ExportRunsRequest   *message);
-size_t raftoral__export_runs_request__pack
-                     (const Raftoral__ExportRunsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__export_runs_request__pack_to_buffer
-                     (const Raftoral__ExportRunsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ExportRunsRequest *
        raftoral__export_runs_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__export_runs_request__free_unpacked
-                     (Raftoral__ExportRunsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ExportRunsResponse methods */
 void   raftoral__export_runs_response__init
                      (Raftoral__ExportRunsResponse         *message);
-size_t raftoral__export_runs_response__get_packed_size
-                     (const Raftoral__ExportRunsResponse   *message);
-size_t raftoral__export_runs_response__pack
-                     (const Raftoral__ExportRunsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__export_runs_response__pack_to_buffer
-                     (const Raftoral__ExportRunsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ExportRunsResponse *
        raftoral__export_runs_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__export_runs_response__free_unpacked
-                     (Raftoral__ExportRunsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ExportedClass methods */
 void   raftoral__exported_class__init
                      (Raftoral__ExportedClass         *message);
-size_t raftoral__exported_class__get_packed_size
-                     (const Raftoral__ExportedClass   *message);
-size_t raftoral__exported_class__pack
-                     (const Raftoral__ExportedClass   *message,
-                      uint8_t             *out);
-size_t raftoral__exported_class__pack_to_buffer
-                     (const Raftoral__ExportedClass   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ExportedClass *
        raftoral__exported_class__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__exported_class__free_unpacked
-                     (Raftoral__ExportedClass *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ExportPosition methods */
 void   raftoral__export_position__init
                      (Raftoral__ExportPosition         *message);
-size_t raftoral__export_position__get_packed_size
-                     (const Raftoral__ExportPosition   *message);
-size_t raftoral__export_position__pack
-                     (const Raftoral__ExportPosition   *message,
-                      uint8_t             *out);
-size_t raftoral__export_position__pack_to_buffer
-                     (const Raftoral__ExportPosition   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ExportPosition *
        raftoral__export_position__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__export_position__free_unpacked
-                     (Raftoral__ExportPosition *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__HoldRunRequest methods */
 void   raftoral__hold_run_request__init
                      (Raftoral__HoldRunRequest         *message);
-size_t raftoral__hold_run_request__get_packed_size
-                     (const Raftoral__HoldRunRequest   *message);
-size_t raftoral__hold_run_request__pack
-                     (const Raftoral__HoldRunRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__hold_run_request__pack_to_buffer
-                     (const Raftoral__HoldRunRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__HoldRunRequest *
        raftoral__hold_run_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__hold_run_request__free_unpacked
-                     (Raftoral__HoldRunRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__HoldRunResponse methods */
 void   raftoral__hold_run_response__init
                      (Raftoral__HoldRunResponse         *message);
-size_t raftoral__hold_run_response__get_packed_size
-                     (const Raftoral__HoldRunResponse   *message);
-size_t raftoral__hold_run_response__pack
-                     (const Raftoral__HoldRunResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__hold_run_response__pack_to_buffer
-                     (const Raftoral__HoldRunResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__HoldRunResponse *
        raftoral__hold_run_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__hold_run_response__free_unpacked
-                     (Raftoral__HoldRunResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SurveyFamiliesRequest methods */
 void   raftoral__survey_families_request__init
                      (Raftoral__SurveyFamiliesRequest         *message);
-size_t raftoral__survey_families_request__get_packed_size
-                     (const Raftoral__SurveyFamiliesRequest   *message);
-size_t raftoral__survey_families_request__pack
-                     (const Raftoral__SurveyFamiliesRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__survey_families_request__pack_to_buffer
-                     (const Raftoral__SurveyFamiliesRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SurveyFamiliesRequest *
        raftoral__survey_families_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__survey_families_request__free_unpacked
-                     (Raftoral__SurveyFamiliesRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SurveyFamiliesResponse methods */
 void   raftoral__survey_families_response__init
                      (Raftoral__SurveyFamiliesResponse         *message);
-size_t raftoral__survey_families_response__get_packed_size
-                     (const Raftoral__SurveyFamiliesResponse   *message);
-size_t raftoral__survey_families_response__pack
-                     (const Raftoral__SurveyFamiliesResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__survey_families_response__pack_to_buffer
-                     (const Raftoral__SurveyFamiliesResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SurveyFamiliesResponse *
        raftoral__survey_families_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__survey_families_response__free_unpacked
-                     (Raftoral__SurveyFamiliesResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FamilyStanding methods */
 void   raftoral__family_standing__init
                      (Raftoral__FamilyStanding         *message);
-size_t raftoral__family_standing__get_packed_size
-                     (const Raftoral__FamilyStanding   *message);
-size_t raftoral__family_standing__pack
-                     (const Raftoral__FamilyStanding   *message,
-                      uint8_t             *out);
-size_t raftoral__family_standing__pack_to_buffer
-                     (const Raftoral__FamilyStanding   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FamilyStanding *
        raftoral__family_standing__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__family_standing__free_unpacked
-                     (Raftoral__FamilyStanding *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CheckHoldRequest methods */
 void   raftoral__check_hold_request__init
                      (Raftoral__CheckHoldRequest         *message);
-size_t raftoral__check_hold_request__get_packed_size
-                     (const Raftoral__CheckHoldRequest   *message);
-size_t raftoral__check_hold_request__pack
-                     (const Raftoral__CheckHoldRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__check_hold_request__pack_to_buffer
-                     (const Raftoral__CheckHoldRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CheckHoldRequest *
        raftoral__check_hold_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__check_hold_request__free_unpacked
-                     (Raftoral__CheckHoldRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CheckHoldResponse methods */
 void   raftoral__check_hold_response__init
                      (Raftoral__CheckHoldResponse         *message);
-size_t raftoral__check_hold_response__get_packed_size
-                     (const Raftoral__CheckHoldResponse   *message);
-size_t raftoral__check_hold_response__pack
-                     (const Raftoral__CheckHoldResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__check_hold_response__pack_to_buffer
-                     (const Raftoral__CheckHoldResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CheckHoldResponse *
        raftoral__check_hold_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__check_hold_response__free_unpacked
-                     (Raftoral__CheckHoldResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SyncImportRequest methods */
 void   raftoral__sync_import_request__init
                      (Raftoral__SyncImportRequest         *message);
-size_t raftoral__sync_import_request__get_packed_size
-                     (const Raftoral__SyncImportRequest   *message);
-size_t raftoral__sync_import_request__pack
-                     (const Raftoral__SyncImportRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__sync_import_request__pack_to_buffer
-                     (const Raftoral__SyncImportRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SyncImportRequest *
        raftoral__sync_import_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__sync_import_request__free_unpacked
-                     (Raftoral__SyncImportRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SyncImportResponse methods */
 void   raftoral__sync_import_response__init
                      (Raftoral__SyncImportResponse         *message);
-size_t raftoral__sync_import_response__get_packed_size
-                     (const Raftoral__SyncImportResponse   *message);
-size_t raftoral__sync_import_response__pack
-                     (const Raftoral__SyncImportResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__sync_import_response__pack_to_buffer
-                     (const Raftoral__SyncImportResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SyncImportResponse *
        raftoral__sync_import_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__sync_import_response__free_unpacked
-                     (Raftoral__SyncImportResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__ExportRunsRequest_Closure)

@@ -458,364 +458,155 @@ struct  Raftoral__DescribeGroupResponse
 /* Raftoral__NamespacePlace methods */
 void   raftoral__namespace_place__init
                      (Raftoral__NamespacePlace         *message);
-size_t raftoral__namespace_place__get_packed_size
-                     (const Raftoral__NamespacePlace   *message);
-size_t raftoral__namespace_place__pack
-                     (const Raftoral__NamespacePlace   *message,
-                      uint8_t             *out);
-size_t raftoral__namespace_place__pack_to_buffer
-                     (const Raftoral__NamespacePlace   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__NamespacePlace *
        raftoral__namespace_place__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__namespace_place__free_unpacked
-                     (Raftoral__NamespacePlace *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__AddGroupRequest methods */
 void   raftoral__add_group_request__init
                      (Raftoral__AddGroupRequest         *message);
-size_t raftoral__add_group_request__get_packed_size
-                     (const Raftoral__AddGroupRequest   *message);
-size_t raftoral__add_group_request__pack
-                     (const Raftoral__AddGroupRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__add_group_request__pack_to_buffer
-                     (const Raftoral__AddGroupRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__AddGroupRequest *
        raftoral__add_group_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__add_group_request__free_unpacked
-                     (Raftoral__AddGroupRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__AddGroupResponse methods */
 void   raftoral__add_group_response__init
                      (Raftoral__AddGroupResponse         *message);
-size_t raftoral__add_group_response__get_packed_size
-                     (const Raftoral__AddGroupResponse   *message);
-size_t raftoral__add_group_response__pack
-                     (const Raftoral__AddGroupResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__add_group_response__pack_to_buffer
-                     (const Raftoral__AddGroupResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__AddGroupResponse *
        raftoral__add_group_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__add_group_response__free_unpacked
-                     (Raftoral__AddGroupResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SplitGroupRequest methods */
 void   raftoral__split_group_request__init
                      (Raftoral__SplitGroupRequest         *message);
-size_t raftoral__split_group_request__get_packed_size
-                     (const Raftoral__SplitGroupRequest   *message);
-size_t raftoral__split_group_request__pack
-                     (const Raftoral__SplitGroupRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__split_group_request__pack_to_buffer
-                     (const Raftoral__SplitGroupRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SplitGroupRequest *
        raftoral__split_group_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__split_group_request__free_unpacked
-                     (Raftoral__SplitGroupRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SplitGroupResponse methods */
 void   raftoral__split_group_response__init
                      (Raftoral__SplitGroupResponse         *message);
-size_t raftoral__split_group_response__get_packed_size
-                     (const Raftoral__SplitGroupResponse   *message);
-size_t raftoral__split_group_response__pack
-                     (const Raftoral__SplitGroupResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__split_group_response__pack_to_buffer
-                     (const Raftoral__SplitGroupResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SplitGroupResponse *
        raftoral__split_group_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__split_group_response__free_unpacked
-                     (Raftoral__SplitGroupResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__AbortSplitRequest methods */
 void   raftoral__abort_split_request__init
                      (Raftoral__AbortSplitRequest         *message);
-size_t raftoral__abort_split_request__get_packed_size
-                     (const Raftoral__AbortSplitRequest   *message);
-size_t raftoral__abort_split_request__pack
-                     (const Raftoral__AbortSplitRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__abort_split_request__pack_to_buffer
-                     (const Raftoral__AbortSplitRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__AbortSplitRequest *
        raftoral__abort_split_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__abort_split_request__free_unpacked
-                     (Raftoral__AbortSplitRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__AbortSplitResponse methods */
 void   raftoral__abort_split_response__init
                      (Raftoral__AbortSplitResponse         *message);
-size_t raftoral__abort_split_response__get_packed_size
-                     (const Raftoral__AbortSplitResponse   *message);
-size_t raftoral__abort_split_response__pack
-                     (const Raftoral__AbortSplitResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__abort_split_response__pack_to_buffer
-                     (const Raftoral__AbortSplitResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__AbortSplitResponse *
        raftoral__abort_split_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__abort_split_response__free_unpacked
-                     (Raftoral__AbortSplitResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RemoveGroupRequest methods */
 void   raftoral__remove_group_request__init
                      (Raftoral__RemoveGroupRequest         *message);
-size_t raftoral__remove_group_request__get_packed_size
-                     (const Raftoral__RemoveGroupRequest   *message);
-size_t raftoral__remove_group_request__pack
-                     (const Raftoral__RemoveGroupRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__remove_group_request__pack_to_buffer
-                     (const Raftoral__RemoveGroupRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RemoveGroupRequest *
        raftoral__remove_group_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__remove_group_request__free_unpacked
-                     (Raftoral__RemoveGroupRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RemoveGroupResponse methods */
 void   raftoral__remove_group_response__init
                      (Raftoral__RemoveGroupResponse         *message);
-size_t raftoral__remove_group_response__get_packed_size
-                     (const Raftoral__RemoveGroupResponse   *message);
-size_t raftoral__remove_group_response__pack
-                     (const Raftoral__RemoveGroupResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__remove_group_response__pack_to_buffer
-                     (const Raftoral__RemoveGroupResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RemoveGroupResponse *
        raftoral__remove_group_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__remove_group_response__free_unpacked
-                     (Raftoral__RemoveGroupResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CloseGroupRequest methods */
 void   raftoral__close_group_request__init
                      (Raftoral__CloseGroupRequest         *message);
-size_t raftoral__close_group_request__get_packed_size
-                     (const Raftoral__CloseGroupRequest   *message);
-size_t raftoral__close_group_request__pack
-                     (const Raftoral__CloseGroupRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__close_group_request__pack_to_buffer
-                     (const Raftoral__CloseGroupRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CloseGroupRequest *
        raftoral__close_group_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__close_group_request__free_unpacked
-                     (Raftoral__CloseGroupRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CloseGroupResponse methods */
 void   raftoral__close_group_response__init
                      (Raftoral__CloseGroupResponse         *message);
-size_t raftoral__close_group_response__get_packed_size
-                     (const Raftoral__CloseGroupResponse   *message);
-size_t raftoral__close_group_response__pack
-                     (const Raftoral__CloseGroupResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__close_group_response__pack_to_buffer
-                     (const Raftoral__CloseGroupResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CloseGroupResponse *
        raftoral__close_group_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__close_group_response__free_unpacked
-                     (Raftoral__CloseGroupResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__AssignNodeRequest methods */
 void   raftoral__assign_node_request__init
                      (Raftoral__AssignNodeRequest         *message);
-size_t raftoral__assign_node_request__get_packed_size
-                     (const Raftoral__AssignNodeRequest   *message);
-size_t raftoral__assign_node_request__pack
-                     (const Raftoral__AssignNodeRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__assign_node_request__pack_to_buffer
-                     (const Raftoral__AssignNodeRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__AssignNodeRequest *
        raftoral__assign_node_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__assign_node_request__free_unpacked
-                     (Raftoral__AssignNodeRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__AssignNodeResponse methods */
 void   raftoral__assign_node_response__init
                      (Raftoral__AssignNodeResponse         *message);
-size_t raftoral__assign_node_response__get_packed_size
-                     (const Raftoral__AssignNodeResponse   *message);
-size_t raftoral__assign_node_response__pack
-                     (const Raftoral__AssignNodeResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__assign_node_response__pack_to_buffer
-                     (const Raftoral__AssignNodeResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__AssignNodeResponse *
        raftoral__assign_node_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__assign_node_response__free_unpacked
-                     (Raftoral__AssignNodeResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListGroupsRequest methods */
 void   raftoral__list_groups_request__init
                      (Raftoral__ListGroupsRequest         *message);
-size_t raftoral__list_groups_request__get_packed_size
-                     (const Raftoral__ListGroupsRequest   *message);
-size_t raftoral__list_groups_request__pack
-                     (const Raftoral__ListGroupsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__list_groups_request__pack_to_buffer
-                     (const Raftoral__ListGroupsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListGroupsRequest *
        raftoral__list_groups_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_groups_request__free_unpacked
-                     (Raftoral__ListGroupsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListGroupsResponse methods */
 void   raftoral__list_groups_response__init
                      (Raftoral__ListGroupsResponse         *message);
-size_t raftoral__list_groups_response__get_packed_size
-                     (const Raftoral__ListGroupsResponse   *message);
-size_t raftoral__list_groups_response__pack
-                     (const Raftoral__ListGroupsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__list_groups_response__pack_to_buffer
-                     (const Raftoral__ListGroupsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListGroupsResponse *
        raftoral__list_groups_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_groups_response__free_unpacked
-                     (Raftoral__ListGroupsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GroupSummary methods */
 void   raftoral__group_summary__init
                      (Raftoral__GroupSummary         *message);
-size_t raftoral__group_summary__get_packed_size
-                     (const Raftoral__GroupSummary   *message);
-size_t raftoral__group_summary__pack
-                     (const Raftoral__GroupSummary   *message,
-                      uint8_t             *out);
-size_t raftoral__group_summary__pack_to_buffer
-                     (const Raftoral__GroupSummary   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GroupSummary *
        raftoral__group_summary__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__group_summary__free_unpacked
-                     (Raftoral__GroupSummary *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SplitProgress methods */
 void   raftoral__split_progress__init
                      (Raftoral__SplitProgress         *message);
-size_t raftoral__split_progress__get_packed_size
-                     (const Raftoral__SplitProgress   *message);
-size_t raftoral__split_progress__pack
-                     (const Raftoral__SplitProgress   *message,
-                      uint8_t             *out);
-size_t raftoral__split_progress__pack_to_buffer
-                     (const Raftoral__SplitProgress   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SplitProgress *
        raftoral__split_progress__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__split_progress__free_unpacked
-                     (Raftoral__SplitProgress *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DescribeGroupRequest methods */
 void   raftoral__describe_group_request__init
                      (Raftoral__DescribeGroupRequest         *message);
-size_t raftoral__describe_group_request__get_packed_size
-                     (const Raftoral__DescribeGroupRequest   *message);
-size_t raftoral__describe_group_request__pack
-                     (const Raftoral__DescribeGroupRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__describe_group_request__pack_to_buffer
-                     (const Raftoral__DescribeGroupRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DescribeGroupRequest *
        raftoral__describe_group_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__describe_group_request__free_unpacked
-                     (Raftoral__DescribeGroupRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DescribeGroupResponse methods */
 void   raftoral__describe_group_response__init
                      (Raftoral__DescribeGroupResponse         *message);
-size_t raftoral__describe_group_response__get_packed_size
-                     (const Raftoral__DescribeGroupResponse   *message);
-size_t raftoral__describe_group_response__pack
-                     (const Raftoral__DescribeGroupResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__describe_group_response__pack_to_buffer
-                     (const Raftoral__DescribeGroupResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DescribeGroupResponse *
        raftoral__describe_group_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__describe_group_response__free_unpacked
-                     (Raftoral__DescribeGroupResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__NamespacePlace_Closure)

@@ -192,117 +192,51 @@ struct  Raftoral__ResetRelativeResponse
 /* Raftoral__SyncBatchPartRequest methods */
 void   raftoral__sync_batch_part_request__init
                      (Raftoral__SyncBatchPartRequest         *message);
-size_t raftoral__sync_batch_part_request__get_packed_size
-                     (const Raftoral__SyncBatchPartRequest   *message);
-size_t raftoral__sync_batch_part_request__pack
-                     (const Raftoral__SyncBatchPartRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__sync_batch_part_request__pack_to_buffer
-                     (const Raftoral__SyncBatchPartRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SyncBatchPartRequest *
        raftoral__sync_batch_part_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__sync_batch_part_request__free_unpacked
-                     (Raftoral__SyncBatchPartRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SyncBatchPartResponse methods */
 void   raftoral__sync_batch_part_response__init
                      (Raftoral__SyncBatchPartResponse         *message);
-size_t raftoral__sync_batch_part_response__get_packed_size
-                     (const Raftoral__SyncBatchPartResponse   *message);
-size_t raftoral__sync_batch_part_response__pack
-                     (const Raftoral__SyncBatchPartResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__sync_batch_part_response__pack_to_buffer
-                     (const Raftoral__SyncBatchPartResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SyncBatchPartResponse *
        raftoral__sync_batch_part_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__sync_batch_part_response__free_unpacked
-                     (Raftoral__SyncBatchPartResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ExamineRelativeRequest methods */
 void   raftoral__examine_relative_request__init
                      (Raftoral__ExamineRelativeRequest         *message);
-size_t raftoral__examine_relative_request__get_packed_size
-                     (const Raftoral__ExamineRelativeRequest   *message);
-size_t raftoral__examine_relative_request__pack
-                     (const Raftoral__ExamineRelativeRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__examine_relative_request__pack_to_buffer
-                     (const Raftoral__ExamineRelativeRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ExamineRelativeRequest *
        raftoral__examine_relative_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__examine_relative_request__free_unpacked
-                     (Raftoral__ExamineRelativeRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ExamineRelativeResponse methods */
 void   raftoral__examine_relative_response__init
                      (Raftoral__ExamineRelativeResponse         *message);
-size_t raftoral__examine_relative_response__get_packed_size
-                     (const Raftoral__ExamineRelativeResponse   *message);
-size_t raftoral__examine_relative_response__pack
-                     (const Raftoral__ExamineRelativeResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__examine_relative_response__pack_to_buffer
-                     (const Raftoral__ExamineRelativeResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ExamineRelativeResponse *
        raftoral__examine_relative_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__examine_relative_response__free_unpacked
-                     (Raftoral__ExamineRelativeResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ResetRelativeRequest methods */
 void   raftoral__reset_relative_request__init
                      (Raftoral__ResetRelativeRequest         *message);
-size_t raftoral__reset_relative_request__get_packed_size
-                     (const Raftoral__ResetRelativeRequest   *message);
-size_t raftoral__reset_relative_request__pack
-                     (const Raftoral__ResetRelativeRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__reset_relative_request__pack_to_buffer
-                     (const Raftoral__ResetRelativeRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ResetRelativeRequest *
        raftoral__reset_relative_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__reset_relative_request__free_unpacked
-                     (Raftoral__ResetRelativeRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ResetRelativeResponse methods */
 void   raftoral__reset_relative_response__init
                      (Raftoral__ResetRelativeResponse         *message);
-size_t raftoral__reset_relative_response__get_packed_size
-                     (const Raftoral__ResetRelativeResponse   *message);
-size_t raftoral__reset_relative_response__pack
-                     (const Raftoral__ResetRelativeResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__reset_relative_response__pack_to_buffer
-                     (const Raftoral__ResetRelativeResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ResetRelativeResponse *
        raftoral__reset_relative_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__reset_relative_response__free_unpacked
-                     (Raftoral__ResetRelativeResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__SyncBatchPartRequest_Closure)

@@ -247,193 +247,83 @@ struct  Raftoral__BlockedRun
 /* Raftoral__ShardCursors methods */
 void   raftoral__shard_cursors__init
                      (Raftoral__ShardCursors         *message);
-size_t raftoral__shard_cursors__get_packed_size
-                     (const Raftoral__ShardCursors   *message);
-size_t raftoral__shard_cursors__pack
-                     (const Raftoral__ShardCursors   *message,
-                      uint8_t             *out);
-size_t raftoral__shard_cursors__pack_to_buffer
-                     (const Raftoral__ShardCursors   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ShardCursors *
        raftoral__shard_cursors__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__shard_cursors__free_unpacked
-                     (Raftoral__ShardCursors *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ShardCursor methods */
 void   raftoral__shard_cursor__init
                      (Raftoral__ShardCursor         *message);
-size_t raftoral__shard_cursor__get_packed_size
-                     (const Raftoral__ShardCursor   *message);
-size_t raftoral__shard_cursor__pack
-                     (const Raftoral__ShardCursor   *message,
-                      uint8_t             *out);
-size_t raftoral__shard_cursor__pack_to_buffer
-                     (const Raftoral__ShardCursor   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ShardCursor *
        raftoral__shard_cursor__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__shard_cursor__free_unpacked
-                     (Raftoral__ShardCursor *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListShardRequest methods */
 void   raftoral__list_shard_request__init
                      (Raftoral__ListShardRequest         *message);
-size_t raftoral__list_shard_request__get_packed_size
-                     (const Raftoral__ListShardRequest   *message);
-size_t raftoral__list_shard_request__pack
-                     (const Raftoral__ListShardRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__list_shard_request__pack_to_buffer
-                     (const Raftoral__ListShardRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListShardRequest *
        raftoral__list_shard_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_shard_request__free_unpacked
-                     (Raftoral__ListShardRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListShardResponse methods */
 void   raftoral__list_shard_response__init
                      (Raftoral__ListShardResponse         *message);
-size_t raftoral__list_shard_response__get_packed_size
-                     (const Raftoral__ListShardResponse   *message);
-size_t raftoral__list_shard_response__pack
-                     (const Raftoral__ListShardResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__list_shard_response__pack_to_buffer
-                     (const Raftoral__ListShardResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListShardResponse *
        raftoral__list_shard_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_shard_response__free_unpacked
-                     (Raftoral__ListShardResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListedRun methods */
 void   raftoral__listed_run__init
                      (Raftoral__ListedRun         *message);
-size_t raftoral__listed_run__get_packed_size
-                     (const Raftoral__ListedRun   *message);
-size_t raftoral__listed_run__pack
-                     (const Raftoral__ListedRun   *message,
-                      uint8_t             *out);
-size_t raftoral__listed_run__pack_to_buffer
-                     (const Raftoral__ListedRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListedRun *
        raftoral__listed_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__listed_run__free_unpacked
-                     (Raftoral__ListedRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetStuckChildrenRequest methods */
 void   raftoral__get_stuck_children_request__init
                      (Raftoral__GetStuckChildrenRequest         *message);
-size_t raftoral__get_stuck_children_request__get_packed_size
-                     (const Raftoral__GetStuckChildrenRequest   *message);
-size_t raftoral__get_stuck_children_request__pack
-                     (const Raftoral__GetStuckChildrenRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_stuck_children_request__pack_to_buffer
-                     (const Raftoral__GetStuckChildrenRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetStuckChildrenRequest *
        raftoral__get_stuck_children_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_stuck_children_request__free_unpacked
-                     (Raftoral__GetStuckChildrenRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetBlockedRunsRequest methods */
 void   raftoral__get_blocked_runs_request__init
                      (Raftoral__GetBlockedRunsRequest         *message);
-size_t raftoral__get_blocked_runs_request__get_packed_size
-                     (const Raftoral__GetBlockedRunsRequest   *message);
-size_t raftoral__get_blocked_runs_request__pack
-                     (const Raftoral__GetBlockedRunsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_blocked_runs_request__pack_to_buffer
-                     (const Raftoral__GetBlockedRunsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetBlockedRunsRequest *
        raftoral__get_blocked_runs_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_blocked_runs_request__free_unpacked
-                     (Raftoral__GetBlockedRunsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetBlockedRunsResponse methods */
 void   raftoral__get_blocked_runs_response__init
                      (Raftoral__GetBlockedRunsResponse         *message);
-size_t raftoral__get_blocked_runs_response__get_packed_size
-                     (const Raftoral__GetBlockedRunsResponse   *message);
-size_t raftoral__get_blocked_runs_response__pack
-                     (const Raftoral__GetBlockedRunsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_blocked_runs_response__pack_to_buffer
-                     (const Raftoral__GetBlockedRunsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetBlockedRunsResponse *
        raftoral__get_blocked_runs_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_blocked_runs_response__free_unpacked
-                     (Raftoral__GetBlockedRunsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__KeyWait methods */
 void   raftoral__key_wait__init
                      (Raftoral__KeyWait         *message);
-size_t raftoral__key_wait__get_packed_size
-                     (const Raftoral__KeyWait   *message);
-size_t raftoral__key_wait__pack
-                     (const Raftoral__KeyWait   *message,
-                      uint8_t             *out);
-size_t raftoral__key_wait__pack_to_buffer
-                     (const Raftoral__KeyWait   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__KeyWait *
        raftoral__key_wait__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__key_wait__free_unpacked
-                     (Raftoral__KeyWait *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__BlockedRun methods */
 void   raftoral__blocked_run__init
                      (Raftoral__BlockedRun         *message);
-size_t raftoral__blocked_run__get_packed_size
-                     (const Raftoral__BlockedRun   *message);
-size_t raftoral__blocked_run__pack
-                     (const Raftoral__BlockedRun   *message,
-                      uint8_t             *out);
-size_t raftoral__blocked_run__pack_to_buffer
-                     (const Raftoral__BlockedRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__BlockedRun *
        raftoral__blocked_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__blocked_run__free_unpacked
-                     (Raftoral__BlockedRun *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__ShardCursors_Closure)

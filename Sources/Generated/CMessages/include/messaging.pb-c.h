@@ -224,199 +224,89 @@ struct  Raftoral__FindObjectIDsResponse
 /* Raftoral__DeliverMessagesRequest methods */
 void   raftoral__deliver_messages_request__init
                      (Raftoral__DeliverMessagesRequest         *message);
-size_t raftoral__deliver_messages_request__get_packed_size
-                     (const Raftoral__DeliverMessagesRequest   *message);
-size_t raftoral__deliver_messages_request__pack
-                     (const Raftoral__DeliverMessagesRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__deliver_messages_request__pack_to_buffer
-                     (const Raftoral__DeliverMessagesRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DeliverMessagesRequest *
        raftoral__deliver_messages_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__deliver_messages_request__free_unpacked
-                     (Raftoral__DeliverMessagesRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DeliverMessagesResponse methods */
 void   raftoral__deliver_messages_response__init
                      (Raftoral__DeliverMessagesResponse         *message);
-size_t raftoral__deliver_messages_response__get_packed_size
-                     (const Raftoral__DeliverMessagesResponse   *message);
-size_t raftoral__deliver_messages_response__pack
-                     (const Raftoral__DeliverMessagesResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__deliver_messages_response__pack_to_buffer
-                     (const Raftoral__DeliverMessagesResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DeliverMessagesResponse *
        raftoral__deliver_messages_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__deliver_messages_response__free_unpacked
-                     (Raftoral__DeliverMessagesResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ConfirmAnswersRequest methods */
 void   raftoral__confirm_answers_request__init
                      (Raftoral__ConfirmAnswersRequest         *message);
-size_t raftoral__confirm_answers_request__get_packed_size
-                     (const Raftoral__ConfirmAnswersRequest   *message);
-size_t raftoral__confirm_answers_request__pack
-                     (const Raftoral__ConfirmAnswersRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__confirm_answers_request__pack_to_buffer
-                     (const Raftoral__ConfirmAnswersRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ConfirmAnswersRequest *
        raftoral__confirm_answers_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__confirm_answers_request__free_unpacked
-                     (Raftoral__ConfirmAnswersRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ConfirmAnswersResponse methods */
 void   raftoral__confirm_answers_response__init
                      (Raftoral__ConfirmAnswersResponse         *message);
-size_t raftoral__confirm_answers_response__get_packed_size
-                     (const Raftoral__ConfirmAnswersResponse   *message);
-size_t raftoral__confirm_answers_response__pack
-                     (const Raftoral__ConfirmAnswersResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__confirm_answers_response__pack_to_buffer
-                     (const Raftoral__ConfirmAnswersResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ConfirmAnswersResponse *
        raftoral__confirm_answers_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__confirm_answers_response__free_unpacked
-                     (Raftoral__ConfirmAnswersResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FindLastRunsRequest__WorkflowsEntry methods */
 void   raftoral__find_last_runs_request__workflows_entry__init
                      (Raftoral__FindLastRunsRequest__WorkflowsEntry         *message);
 /* Raftoral__FindLastRunsRequest methods */
 void   raftoral__find_last_runs_request__init
                      (Raftoral__FindLastRunsRequest         *message);
-size_t raftoral__find_last_runs_request__get_packed_size
-                     (const Raftoral__FindLastRunsRequest   *message);
-size_t raftoral__find_last_runs_request__pack
-                     (const Raftoral__FindLastRunsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__find_last_runs_request__pack_to_buffer
-                     (const Raftoral__FindLastRunsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FindLastRunsRequest *
        raftoral__find_last_runs_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__find_last_runs_request__free_unpacked
-                     (Raftoral__FindLastRunsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FindLastRunsResponse__LastRunsEntry methods */
 void   raftoral__find_last_runs_response__last_runs_entry__init
                      (Raftoral__FindLastRunsResponse__LastRunsEntry         *message);
 /* Raftoral__FindLastRunsResponse methods */
 void   raftoral__find_last_runs_response__init
                      (Raftoral__FindLastRunsResponse         *message);
-size_t raftoral__find_last_runs_response__get_packed_size
-                     (const Raftoral__FindLastRunsResponse   *message);
-size_t raftoral__find_last_runs_response__pack
-                     (const Raftoral__FindLastRunsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__find_last_runs_response__pack_to_buffer
-                     (const Raftoral__FindLastRunsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FindLastRunsResponse *
        raftoral__find_last_runs_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__find_last_runs_response__free_unpacked
-                     (Raftoral__FindLastRunsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FindPartnersRequest methods */
 void   raftoral__find_partners_request__init
                      (Raftoral__FindPartnersRequest         *message);
-size_t raftoral__find_partners_request__get_packed_size
-                     (const Raftoral__FindPartnersRequest   *message);
-size_t raftoral__find_partners_request__pack
-                     (const Raftoral__FindPartnersRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__find_partners_request__pack_to_buffer
-                     (const Raftoral__FindPartnersRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FindPartnersRequest *
        raftoral__find_partners_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__find_partners_request__free_unpacked
-                     (Raftoral__FindPartnersRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FindPartnersResponse methods */
 void   raftoral__find_partners_response__init
                      (Raftoral__FindPartnersResponse         *message);
-size_t raftoral__find_partners_response__get_packed_size
-                     (const Raftoral__FindPartnersResponse   *message);
-size_t raftoral__find_partners_response__pack
-                     (const Raftoral__FindPartnersResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__find_partners_response__pack_to_buffer
-                     (const Raftoral__FindPartnersResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FindPartnersResponse *
        raftoral__find_partners_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__find_partners_response__free_unpacked
-                     (Raftoral__FindPartnersResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FindObjectIDsRequest methods */
 void   raftoral__find_object_ids_request__init
                      (Raftoral__FindObjectIDsRequest         *message);
-size_t raftoral__find_object_ids_request__get_packed_size
-                     (const Raftoral__FindObjectIDsRequest   *message);
-size_t raftoral__find_object_ids_request__pack
-                     (const Raftoral__FindObjectIDsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__find_object_ids_request__pack_to_buffer
-                     (const Raftoral__FindObjectIDsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FindObjectIDsRequest *
        raftoral__find_object_ids_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__find_object_ids_request__free_unpacked
-                     (Raftoral__FindObjectIDsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FindObjectIDsResponse methods */
 void   raftoral__find_object_ids_response__init
                      (Raftoral__FindObjectIDsResponse         *message);
-size_t raftoral__find_object_ids_response__get_packed_size
-                     (const Raftoral__FindObjectIDsResponse   *message);
-size_t raftoral__find_object_ids_response__pack
-                     (const Raftoral__FindObjectIDsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__find_object_ids_response__pack_to_buffer
-                     (const Raftoral__FindObjectIDsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FindObjectIDsResponse *
        raftoral__find_object_ids_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__find_object_ids_response__free_unpacked
-                     (Raftoral__FindObjectIDsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__DeliverMessagesRequest_Closure)

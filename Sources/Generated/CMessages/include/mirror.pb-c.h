@@ -367,212 +367,91 @@ struct  Raftoral__ProposalOutcome
 /* Raftoral__RunDelta methods */
 void   raftoral__run_delta__init
                      (Raftoral__RunDelta         *message);
-size_t raftoral__run_delta__get_packed_size
-                     (const Raftoral__RunDelta   *message);
-size_t raftoral__run_delta__pack
-                     (const Raftoral__RunDelta   *message,
-                      uint8_t             *out);
-size_t raftoral__run_delta__pack_to_buffer
-                     (const Raftoral__RunDelta   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RunDelta *
        raftoral__run_delta__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__run_delta__free_unpacked
-                     (Raftoral__RunDelta *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RunBeginning methods */
 void   raftoral__run_beginning__init
                      (Raftoral__RunBeginning         *message);
-size_t raftoral__run_beginning__get_packed_size
-                     (const Raftoral__RunBeginning   *message);
-size_t raftoral__run_beginning__pack
-                     (const Raftoral__RunBeginning   *message,
-                      uint8_t             *out);
-size_t raftoral__run_beginning__pack_to_buffer
-                     (const Raftoral__RunBeginning   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RunBeginning *
        raftoral__run_beginning__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__run_beginning__free_unpacked
-                     (Raftoral__RunBeginning *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MirroredOrigin methods */
 void   raftoral__mirrored_origin__init
                      (Raftoral__MirroredOrigin         *message);
-size_t raftoral__mirrored_origin__get_packed_size
-                     (const Raftoral__MirroredOrigin   *message);
-size_t raftoral__mirrored_origin__pack
-                     (const Raftoral__MirroredOrigin   *message,
-                      uint8_t             *out);
-size_t raftoral__mirrored_origin__pack_to_buffer
-                     (const Raftoral__MirroredOrigin   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MirroredOrigin *
        raftoral__mirrored_origin__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__mirrored_origin__free_unpacked
-                     (Raftoral__MirroredOrigin *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RunHead methods */
 void   raftoral__run_head__init
                      (Raftoral__RunHead         *message);
-size_t raftoral__run_head__get_packed_size
-                     (const Raftoral__RunHead   *message);
-size_t raftoral__run_head__pack
-                     (const Raftoral__RunHead   *message,
-                      uint8_t             *out);
-size_t raftoral__run_head__pack_to_buffer
-                     (const Raftoral__RunHead   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RunHead *
        raftoral__run_head__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__run_head__free_unpacked
-                     (Raftoral__RunHead *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MirroredRecord methods */
 void   raftoral__mirrored_record__init
                      (Raftoral__MirroredRecord         *message);
-size_t raftoral__mirrored_record__get_packed_size
-                     (const Raftoral__MirroredRecord   *message);
-size_t raftoral__mirrored_record__pack
-                     (const Raftoral__MirroredRecord   *message,
-                      uint8_t             *out);
-size_t raftoral__mirrored_record__pack_to_buffer
-                     (const Raftoral__MirroredRecord   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MirroredRecord *
        raftoral__mirrored_record__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__mirrored_record__free_unpacked
-                     (Raftoral__MirroredRecord *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MirroredMessage methods */
 void   raftoral__mirrored_message__init
                      (Raftoral__MirroredMessage         *message);
-size_t raftoral__mirrored_message__get_packed_size
-                     (const Raftoral__MirroredMessage   *message);
-size_t raftoral__mirrored_message__pack
-                     (const Raftoral__MirroredMessage   *message,
-                      uint8_t             *out);
-size_t raftoral__mirrored_message__pack_to_buffer
-                     (const Raftoral__MirroredMessage   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MirroredMessage *
        raftoral__mirrored_message__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__mirrored_message__free_unpacked
-                     (Raftoral__MirroredMessage *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MirroredUpdate methods */
 void   raftoral__mirrored_update__init
                      (Raftoral__MirroredUpdate         *message);
-size_t raftoral__mirrored_update__get_packed_size
-                     (const Raftoral__MirroredUpdate   *message);
-size_t raftoral__mirrored_update__pack
-                     (const Raftoral__MirroredUpdate   *message,
-                      uint8_t             *out);
-size_t raftoral__mirrored_update__pack_to_buffer
-                     (const Raftoral__MirroredUpdate   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MirroredUpdate *
        raftoral__mirrored_update__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__mirrored_update__free_unpacked
-                     (Raftoral__MirroredUpdate *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MirroredPause methods */
 void   raftoral__mirrored_pause__init
                      (Raftoral__MirroredPause         *message);
-size_t raftoral__mirrored_pause__get_packed_size
-                     (const Raftoral__MirroredPause   *message);
-size_t raftoral__mirrored_pause__pack
-                     (const Raftoral__MirroredPause   *message,
-                      uint8_t             *out);
-size_t raftoral__mirrored_pause__pack_to_buffer
-                     (const Raftoral__MirroredPause   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MirroredPause *
        raftoral__mirrored_pause__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__mirrored_pause__free_unpacked
-                     (Raftoral__MirroredPause *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MirroredStep methods */
 void   raftoral__mirrored_step__init
                      (Raftoral__MirroredStep         *message);
-size_t raftoral__mirrored_step__get_packed_size
-                     (const Raftoral__MirroredStep   *message);
-size_t raftoral__mirrored_step__pack
-                     (const Raftoral__MirroredStep   *message,
-                      uint8_t             *out);
-size_t raftoral__mirrored_step__pack_to_buffer
-                     (const Raftoral__MirroredStep   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MirroredStep *
        raftoral__mirrored_step__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__mirrored_step__free_unpacked
-                     (Raftoral__MirroredStep *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MirroredLimits methods */
 void   raftoral__mirrored_limits__init
                      (Raftoral__MirroredLimits         *message);
-size_t raftoral__mirrored_limits__get_packed_size
-                     (const Raftoral__MirroredLimits   *message);
-size_t raftoral__mirrored_limits__pack
-                     (const Raftoral__MirroredLimits   *message,
-                      uint8_t             *out);
-size_t raftoral__mirrored_limits__pack_to_buffer
-                     (const Raftoral__MirroredLimits   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MirroredLimits *
        raftoral__mirrored_limits__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__mirrored_limits__free_unpacked
-                     (Raftoral__MirroredLimits *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ProposalOutcome methods */
 void   raftoral__proposal_outcome__init
                      (Raftoral__ProposalOutcome         *message);
-size_t raftoral__proposal_outcome__get_packed_size
-                     (const Raftoral__ProposalOutcome   *message);
-size_t raftoral__proposal_outcome__pack
-                     (const Raftoral__ProposalOutcome   *message,
-                      uint8_t             *out);
-size_t raftoral__proposal_outcome__pack_to_buffer
-                     (const Raftoral__ProposalOutcome   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ProposalOutcome *
        raftoral__proposal_outcome__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__proposal_outcome__free_unpacked
-                     (Raftoral__ProposalOutcome *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__RunDelta_Closure)

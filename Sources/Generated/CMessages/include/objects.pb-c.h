@@ -372,310 +372,134 @@ struct  Raftoral__CorrectObjectResponse
 /* Raftoral__ReadObjectRequest methods */
 void   raftoral__read_object_request__init
                      (Raftoral__ReadObjectRequest         *message);
-size_t raftoral__read_object_request__get_packed_size
-                     (const Raftoral__ReadObjectRequest   *message);
-size_t raftoral__read_object_request__pack
-                     (const Raftoral__ReadObjectRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__read_object_request__pack_to_buffer
-                     (const Raftoral__ReadObjectRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReadObjectRequest *
        raftoral__read_object_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__read_object_request__free_unpacked
-                     (Raftoral__ReadObjectRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReadObjectResponse methods */
 void   raftoral__read_object_response__init
                      (Raftoral__ReadObjectResponse         *message);
-size_t raftoral__read_object_response__get_packed_size
-                     (const Raftoral__ReadObjectResponse   *message);
-size_t raftoral__read_object_response__pack
-                     (const Raftoral__ReadObjectResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__read_object_response__pack_to_buffer
-                     (const Raftoral__ReadObjectResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReadObjectResponse *
        raftoral__read_object_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__read_object_response__free_unpacked
-                     (Raftoral__ReadObjectResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ObjectValue__MetadataEntry methods */
 void   raftoral__object_value__metadata_entry__init
                      (Raftoral__ObjectValue__MetadataEntry         *message);
 /* Raftoral__ObjectValue methods */
 void   raftoral__object_value__init
                      (Raftoral__ObjectValue         *message);
-size_t raftoral__object_value__get_packed_size
-                     (const Raftoral__ObjectValue   *message);
-size_t raftoral__object_value__pack
-                     (const Raftoral__ObjectValue   *message,
-                      uint8_t             *out);
-size_t raftoral__object_value__pack_to_buffer
-                     (const Raftoral__ObjectValue   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ObjectValue *
        raftoral__object_value__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__object_value__free_unpacked
-                     (Raftoral__ObjectValue *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DescribeObjectRequest methods */
 void   raftoral__describe_object_request__init
                      (Raftoral__DescribeObjectRequest         *message);
-size_t raftoral__describe_object_request__get_packed_size
-                     (const Raftoral__DescribeObjectRequest   *message);
-size_t raftoral__describe_object_request__pack
-                     (const Raftoral__DescribeObjectRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__describe_object_request__pack_to_buffer
-                     (const Raftoral__DescribeObjectRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DescribeObjectRequest *
        raftoral__describe_object_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__describe_object_request__free_unpacked
-                     (Raftoral__DescribeObjectRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DescribeObjectResponse methods */
 void   raftoral__describe_object_response__init
                      (Raftoral__DescribeObjectResponse         *message);
-size_t raftoral__describe_object_response__get_packed_size
-                     (const Raftoral__DescribeObjectResponse   *message);
-size_t raftoral__describe_object_response__pack
-                     (const Raftoral__DescribeObjectResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__describe_object_response__pack_to_buffer
-                     (const Raftoral__DescribeObjectResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DescribeObjectResponse *
        raftoral__describe_object_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__describe_object_response__free_unpacked
-                     (Raftoral__DescribeObjectResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__OpenCall methods */
 void   raftoral__open_call__init
                      (Raftoral__OpenCall         *message);
-size_t raftoral__open_call__get_packed_size
-                     (const Raftoral__OpenCall   *message);
-size_t raftoral__open_call__pack
-                     (const Raftoral__OpenCall   *message,
-                      uint8_t             *out);
-size_t raftoral__open_call__pack_to_buffer
-                     (const Raftoral__OpenCall   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__OpenCall *
        raftoral__open_call__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__open_call__free_unpacked
-                     (Raftoral__OpenCall *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListObjectsRequest methods */
 void   raftoral__list_objects_request__init
                      (Raftoral__ListObjectsRequest         *message);
-size_t raftoral__list_objects_request__get_packed_size
-                     (const Raftoral__ListObjectsRequest   *message);
-size_t raftoral__list_objects_request__pack
-                     (const Raftoral__ListObjectsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__list_objects_request__pack_to_buffer
-                     (const Raftoral__ListObjectsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListObjectsRequest *
        raftoral__list_objects_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_objects_request__free_unpacked
-                     (Raftoral__ListObjectsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListObjectsResponse methods */
 void   raftoral__list_objects_response__init
                      (Raftoral__ListObjectsResponse         *message);
-size_t raftoral__list_objects_response__get_packed_size
-                     (const Raftoral__ListObjectsResponse   *message);
-size_t raftoral__list_objects_response__pack
-                     (const Raftoral__ListObjectsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__list_objects_response__pack_to_buffer
-                     (const Raftoral__ListObjectsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListObjectsResponse *
        raftoral__list_objects_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_objects_response__free_unpacked
-                     (Raftoral__ListObjectsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListedObject methods */
 void   raftoral__listed_object__init
                      (Raftoral__ListedObject         *message);
-size_t raftoral__listed_object__get_packed_size
-                     (const Raftoral__ListedObject   *message);
-size_t raftoral__listed_object__pack
-                     (const Raftoral__ListedObject   *message,
-                      uint8_t             *out);
-size_t raftoral__listed_object__pack_to_buffer
-                     (const Raftoral__ListedObject   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListedObject *
        raftoral__listed_object__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__listed_object__free_unpacked
-                     (Raftoral__ListedObject *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DeleteObjectRequest methods */
 void   raftoral__delete_object_request__init
                      (Raftoral__DeleteObjectRequest         *message);
-size_t raftoral__delete_object_request__get_packed_size
-                     (const Raftoral__DeleteObjectRequest   *message);
-size_t raftoral__delete_object_request__pack
-                     (const Raftoral__DeleteObjectRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__delete_object_request__pack_to_buffer
-                     (const Raftoral__DeleteObjectRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DeleteObjectRequest *
        raftoral__delete_object_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__delete_object_request__free_unpacked
-                     (Raftoral__DeleteObjectRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DeleteObjectResponse methods */
 void   raftoral__delete_object_response__init
                      (Raftoral__DeleteObjectResponse         *message);
-size_t raftoral__delete_object_response__get_packed_size
-                     (const Raftoral__DeleteObjectResponse   *message);
-size_t raftoral__delete_object_response__pack
-                     (const Raftoral__DeleteObjectResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__delete_object_response__pack_to_buffer
-                     (const Raftoral__DeleteObjectResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DeleteObjectResponse *
        raftoral__delete_object_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__delete_object_response__free_unpacked
-                     (Raftoral__DeleteObjectResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PreviewCorrectionRequest methods */
 void   raftoral__preview_correction_request__init
                      (Raftoral__PreviewCorrectionRequest         *message);
-size_t raftoral__preview_correction_request__get_packed_size
-                     (const Raftoral__PreviewCorrectionRequest   *message);
-size_t raftoral__preview_correction_request__pack
-                     (const Raftoral__PreviewCorrectionRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__preview_correction_request__pack_to_buffer
-                     (const Raftoral__PreviewCorrectionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PreviewCorrectionRequest *
        raftoral__preview_correction_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__preview_correction_request__free_unpacked
-                     (Raftoral__PreviewCorrectionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PreviewCorrectionResponse methods */
 void   raftoral__preview_correction_response__init
                      (Raftoral__PreviewCorrectionResponse         *message);
-size_t raftoral__preview_correction_response__get_packed_size
-                     (const Raftoral__PreviewCorrectionResponse   *message);
-size_t raftoral__preview_correction_response__pack
-                     (const Raftoral__PreviewCorrectionResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__preview_correction_response__pack_to_buffer
-                     (const Raftoral__PreviewCorrectionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PreviewCorrectionResponse *
        raftoral__preview_correction_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__preview_correction_response__free_unpacked
-                     (Raftoral__PreviewCorrectionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StateChange methods */
 void   raftoral__state_change__init
                      (Raftoral__StateChange         *message);
-size_t raftoral__state_change__get_packed_size
-                     (const Raftoral__StateChange   *message);
-size_t raftoral__state_change__pack
-                     (const Raftoral__StateChange   *message,
-                      uint8_t             *out);
-size_t raftoral__state_change__pack_to_buffer
-                     (const Raftoral__StateChange   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StateChange *
        raftoral__state_change__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state_change__free_unpacked
-                     (Raftoral__StateChange *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CorrectObjectRequest methods */
 void   raftoral__correct_object_request__init
                      (Raftoral__CorrectObjectRequest         *message);
-size_t raftoral__correct_object_request__get_packed_size
-                     (const Raftoral__CorrectObjectRequest   *message);
-size_t raftoral__correct_object_request__pack
-                     (const Raftoral__CorrectObjectRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__correct_object_request__pack_to_buffer
-                     (const Raftoral__CorrectObjectRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CorrectObjectRequest *
        raftoral__correct_object_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__correct_object_request__free_unpacked
-                     (Raftoral__CorrectObjectRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CorrectObjectResponse methods */
 void   raftoral__correct_object_response__init
                      (Raftoral__CorrectObjectResponse         *message);
-size_t raftoral__correct_object_response__get_packed_size
-                     (const Raftoral__CorrectObjectResponse   *message);
-size_t raftoral__correct_object_response__pack
-                     (const Raftoral__CorrectObjectResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__correct_object_response__pack_to_buffer
-                     (const Raftoral__CorrectObjectResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CorrectObjectResponse *
        raftoral__correct_object_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__correct_object_response__free_unpacked
-                     (Raftoral__CorrectObjectResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__ReadObjectRequest_Closure)

@@ -302,212 +302,91 @@ struct  Raftoral__CloseSessionResponse
 /* Raftoral__SessionKey methods */
 void   raftoral__session_key__init
                      (Raftoral__SessionKey         *message);
-size_t raftoral__session_key__get_packed_size
-                     (const Raftoral__SessionKey   *message);
-size_t raftoral__session_key__pack
-                     (const Raftoral__SessionKey   *message,
-                      uint8_t             *out);
-size_t raftoral__session_key__pack_to_buffer
-                     (const Raftoral__SessionKey   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SessionKey *
        raftoral__session_key__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__session_key__free_unpacked
-                     (Raftoral__SessionKey *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__WorkflowCode methods */
 void   raftoral__workflow_code__init
                      (Raftoral__WorkflowCode         *message);
-size_t raftoral__workflow_code__get_packed_size
-                     (const Raftoral__WorkflowCode   *message);
-size_t raftoral__workflow_code__pack
-                     (const Raftoral__WorkflowCode   *message,
-                      uint8_t             *out);
-size_t raftoral__workflow_code__pack_to_buffer
-                     (const Raftoral__WorkflowCode   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__WorkflowCode *
        raftoral__workflow_code__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__workflow_code__free_unpacked
-                     (Raftoral__WorkflowCode *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__OpenSessionRequest methods */
 void   raftoral__open_session_request__init
                      (Raftoral__OpenSessionRequest         *message);
-size_t raftoral__open_session_request__get_packed_size
-                     (const Raftoral__OpenSessionRequest   *message);
-size_t raftoral__open_session_request__pack
-                     (const Raftoral__OpenSessionRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__open_session_request__pack_to_buffer
-                     (const Raftoral__OpenSessionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__OpenSessionRequest *
        raftoral__open_session_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__open_session_request__free_unpacked
-                     (Raftoral__OpenSessionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__OpenSessionResponse methods */
 void   raftoral__open_session_response__init
                      (Raftoral__OpenSessionResponse         *message);
-size_t raftoral__open_session_response__get_packed_size
-                     (const Raftoral__OpenSessionResponse   *message);
-size_t raftoral__open_session_response__pack
-                     (const Raftoral__OpenSessionResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__open_session_response__pack_to_buffer
-                     (const Raftoral__OpenSessionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__OpenSessionResponse *
        raftoral__open_session_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__open_session_response__free_unpacked
-                     (Raftoral__OpenSessionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ExchangeRunsRequest methods */
 void   raftoral__exchange_runs_request__init
                      (Raftoral__ExchangeRunsRequest         *message);
-size_t raftoral__exchange_runs_request__get_packed_size
-                     (const Raftoral__ExchangeRunsRequest   *message);
-size_t raftoral__exchange_runs_request__pack
-                     (const Raftoral__ExchangeRunsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__exchange_runs_request__pack_to_buffer
-                     (const Raftoral__ExchangeRunsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ExchangeRunsRequest *
        raftoral__exchange_runs_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__exchange_runs_request__free_unpacked
-                     (Raftoral__ExchangeRunsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__NumberedCommand methods */
 void   raftoral__numbered_command__init
                      (Raftoral__NumberedCommand         *message);
-size_t raftoral__numbered_command__get_packed_size
-                     (const Raftoral__NumberedCommand   *message);
-size_t raftoral__numbered_command__pack
-                     (const Raftoral__NumberedCommand   *message,
-                      uint8_t             *out);
-size_t raftoral__numbered_command__pack_to_buffer
-                     (const Raftoral__NumberedCommand   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__NumberedCommand *
        raftoral__numbered_command__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__numbered_command__free_unpacked
-                     (Raftoral__NumberedCommand *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RunRelease methods */
 void   raftoral__run_release__init
                      (Raftoral__RunRelease         *message);
-size_t raftoral__run_release__get_packed_size
-                     (const Raftoral__RunRelease   *message);
-size_t raftoral__run_release__pack
-                     (const Raftoral__RunRelease   *message,
-                      uint8_t             *out);
-size_t raftoral__run_release__pack_to_buffer
-                     (const Raftoral__RunRelease   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RunRelease *
        raftoral__run_release__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__run_release__free_unpacked
-                     (Raftoral__RunRelease *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__TroubleReport methods */
 void   raftoral__trouble_report__init
                      (Raftoral__TroubleReport         *message);
-size_t raftoral__trouble_report__get_packed_size
-                     (const Raftoral__TroubleReport   *message);
-size_t raftoral__trouble_report__pack
-                     (const Raftoral__TroubleReport   *message,
-                      uint8_t             *out);
-size_t raftoral__trouble_report__pack_to_buffer
-                     (const Raftoral__TroubleReport   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TroubleReport *
        raftoral__trouble_report__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__trouble_report__free_unpacked
-                     (Raftoral__TroubleReport *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ExchangeRunsResponse methods */
 void   raftoral__exchange_runs_response__init
                      (Raftoral__ExchangeRunsResponse         *message);
-size_t raftoral__exchange_runs_response__get_packed_size
-                     (const Raftoral__ExchangeRunsResponse   *message);
-size_t raftoral__exchange_runs_response__pack
-                     (const Raftoral__ExchangeRunsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__exchange_runs_response__pack_to_buffer
-                     (const Raftoral__ExchangeRunsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ExchangeRunsResponse *
        raftoral__exchange_runs_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__exchange_runs_response__free_unpacked
-                     (Raftoral__ExchangeRunsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CloseSessionRequest methods */
 void   raftoral__close_session_request__init
                      (Raftoral__CloseSessionRequest         *message);
-size_t raftoral__close_session_request__get_packed_size
-                     (const Raftoral__CloseSessionRequest   *message);
-size_t raftoral__close_session_request__pack
-                     (const Raftoral__CloseSessionRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__close_session_request__pack_to_buffer
-                     (const Raftoral__CloseSessionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CloseSessionRequest *
        raftoral__close_session_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__close_session_request__free_unpacked
-                     (Raftoral__CloseSessionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CloseSessionResponse methods */
 void   raftoral__close_session_response__init
                      (Raftoral__CloseSessionResponse         *message);
-size_t raftoral__close_session_response__get_packed_size
-                     (const Raftoral__CloseSessionResponse   *message);
-size_t raftoral__close_session_response__pack
-                     (const Raftoral__CloseSessionResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__close_session_response__pack_to_buffer
-                     (const Raftoral__CloseSessionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CloseSessionResponse *
        raftoral__close_session_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__close_session_response__free_unpacked
-                     (Raftoral__CloseSessionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__SessionKey_Closure)

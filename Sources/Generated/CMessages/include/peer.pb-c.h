@@ -150,98 +150,43 @@ struct  Raftoral__Peer__PeerMessage
 /* Raftoral__Peer__Entry methods */
 void   raftoral__peer__entry__init
                      (Raftoral__Peer__Entry         *message);
-size_t raftoral__peer__entry__get_packed_size
-                     (const Raftoral__Peer__Entry   *message);
-size_t raftoral__peer__entry__pack
-                     (const Raftoral__Peer__Entry   *message,
-                      uint8_t             *out);
-size_t raftoral__peer__entry__pack_to_buffer
-                     (const Raftoral__Peer__Entry   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Peer__Entry *
        raftoral__peer__entry__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__peer__entry__free_unpacked
-                     (Raftoral__Peer__Entry *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Peer__ConfState methods */
 void   raftoral__peer__conf_state__init
                      (Raftoral__Peer__ConfState         *message);
-size_t raftoral__peer__conf_state__get_packed_size
-                     (const Raftoral__Peer__ConfState   *message);
-size_t raftoral__peer__conf_state__pack
-                     (const Raftoral__Peer__ConfState   *message,
-                      uint8_t             *out);
-size_t raftoral__peer__conf_state__pack_to_buffer
-                     (const Raftoral__Peer__ConfState   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Peer__ConfState *
        raftoral__peer__conf_state__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__peer__conf_state__free_unpacked
-                     (Raftoral__Peer__ConfState *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Peer__SnapshotMetadata methods */
 void   raftoral__peer__snapshot_metadata__init
                      (Raftoral__Peer__SnapshotMetadata         *message);
-size_t raftoral__peer__snapshot_metadata__get_packed_size
-                     (const Raftoral__Peer__SnapshotMetadata   *message);
-size_t raftoral__peer__snapshot_metadata__pack
-                     (const Raftoral__Peer__SnapshotMetadata   *message,
-                      uint8_t             *out);
-size_t raftoral__peer__snapshot_metadata__pack_to_buffer
-                     (const Raftoral__Peer__SnapshotMetadata   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Peer__SnapshotMetadata *
        raftoral__peer__snapshot_metadata__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__peer__snapshot_metadata__free_unpacked
-                     (Raftoral__Peer__SnapshotMetadata *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Peer__Snapshot methods */
 void   raftoral__peer__snapshot__init
                      (Raftoral__Peer__Snapshot         *message);
-size_t raftoral__peer__snapshot__get_packed_size
-                     (const Raftoral__Peer__Snapshot   *message);
-size_t raftoral__peer__snapshot__pack
-                     (const Raftoral__Peer__Snapshot   *message,
-                      uint8_t             *out);
-size_t raftoral__peer__snapshot__pack_to_buffer
-                     (const Raftoral__Peer__Snapshot   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Peer__Snapshot *
        raftoral__peer__snapshot__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__peer__snapshot__free_unpacked
-                     (Raftoral__Peer__Snapshot *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Peer__PeerMessage methods */
 void   raftoral__peer__peer_message__init
                      (Raftoral__Peer__PeerMessage         *message);
-size_t raftoral__peer__peer_message__get_packed_size
-                     (const Raftoral__Peer__PeerMessage   *message);
-size_t raftoral__peer__peer_message__pack
-                     (const Raftoral__Peer__PeerMessage   *message,
-                      uint8_t             *out);
-size_t raftoral__peer__peer_message__pack_to_buffer
-                     (const Raftoral__Peer__PeerMessage   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Peer__PeerMessage *
        raftoral__peer__peer_message__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__peer__peer_message__free_unpacked
-                     (Raftoral__Peer__PeerMessage *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Peer__Entry_Closure)

@@ -4379,1491 +4379,633 @@ struct  Raftoral__ReserveTurnsResponse
 /* Raftoral__RunNexusTaskRequest methods */
 void   raftoral__run_nexus_task_request__init
                      (Raftoral__RunNexusTaskRequest         *message);
-size_t raftoral__run_nexus_task_request__get_packed_size
-                     (const Raftoral__RunNexusTaskRequest   *message);
-size_t raftoral__run_nexus_task_request__pack
-                     (const Raftoral__RunNexusTaskRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__run_nexus_task_request__pack_to_buffer
-                     (const Raftoral__RunNexusTaskRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RunNexusTaskRequest *
        raftoral__run_nexus_task_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__run_nexus_task_request__free_unpacked
-                     (Raftoral__RunNexusTaskRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RunNexusTaskResponse methods */
 void   raftoral__run_nexus_task_response__init
                      (Raftoral__RunNexusTaskResponse         *message);
-size_t raftoral__run_nexus_task_response__get_packed_size
-                     (const Raftoral__RunNexusTaskResponse   *message);
-size_t raftoral__run_nexus_task_response__pack
-                     (const Raftoral__RunNexusTaskResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__run_nexus_task_response__pack_to_buffer
-                     (const Raftoral__RunNexusTaskResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RunNexusTaskResponse *
        raftoral__run_nexus_task_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__run_nexus_task_response__free_unpacked
-                     (Raftoral__RunNexusTaskResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CompleteNexusOperationRequest methods */
 void   raftoral__complete_nexus_operation_request__init
                      (Raftoral__CompleteNexusOperationRequest         *message);
-size_t raftoral__complete_nexus_operation_request__get_packed_size
-                     (const Raftoral__CompleteNexusOperationRequest   *message);
-size_t raftoral__complete_nexus_operation_request__pack
-                     (const Raftoral__CompleteNexusOperationRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__complete_nexus_operation_request__pack_to_buffer
-                     (const Raftoral__CompleteNexusOperationRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CompleteNexusOperationRequest *
        raftoral__complete_nexus_operation_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__complete_nexus_operation_request__free_unpacked
-                     (Raftoral__CompleteNexusOperationRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CompleteNexusOperationResponse methods */
 void   raftoral__complete_nexus_operation_response__init
                      (Raftoral__CompleteNexusOperationResponse         *message);
-size_t raftoral__complete_nexus_operation_response__get_packed_size
-                     (const Raftoral__CompleteNexusOperationResponse   *message);
-size_t raftoral__complete_nexus_operation_response__pack
-                     (const Raftoral__CompleteNexusOperationResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__complete_nexus_operation_response__pack_to_buffer
-                     (const Raftoral__CompleteNexusOperationResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CompleteNexusOperationResponse *
        raftoral__complete_nexus_operation_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__complete_nexus_operation_response__free_unpacked
-                     (Raftoral__CompleteNexusOperationResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SyncShardRequest methods */
 void   raftoral__sync_shard_request__init
                      (Raftoral__SyncShardRequest         *message);
-size_t raftoral__sync_shard_request__get_packed_size
-                     (const Raftoral__SyncShardRequest   *message);
-size_t raftoral__sync_shard_request__pack
-                     (const Raftoral__SyncShardRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__sync_shard_request__pack_to_buffer
-                     (const Raftoral__SyncShardRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SyncShardRequest *
        raftoral__sync_shard_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__sync_shard_request__free_unpacked
-                     (Raftoral__SyncShardRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SyncShardResponse methods */
 void   raftoral__sync_shard_response__init
                      (Raftoral__SyncShardResponse         *message);
-size_t raftoral__sync_shard_response__get_packed_size
-                     (const Raftoral__SyncShardResponse   *message);
-size_t raftoral__sync_shard_response__pack
-                     (const Raftoral__SyncShardResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__sync_shard_response__pack_to_buffer
-                     (const Raftoral__SyncShardResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SyncShardResponse *
        raftoral__sync_shard_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__sync_shard_response__free_unpacked
-                     (Raftoral__SyncShardResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__VersionUsage methods */
 void   raftoral__version_usage__init
                      (Raftoral__VersionUsage         *message);
-size_t raftoral__version_usage__get_packed_size
-                     (const Raftoral__VersionUsage   *message);
-size_t raftoral__version_usage__pack
-                     (const Raftoral__VersionUsage   *message,
-                      uint8_t             *out);
-size_t raftoral__version_usage__pack_to_buffer
-                     (const Raftoral__VersionUsage   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__VersionUsage *
        raftoral__version_usage__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__version_usage__free_unpacked
-                     (Raftoral__VersionUsage *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FetchSettingsRequest methods */
 void   raftoral__fetch_settings_request__init
                      (Raftoral__FetchSettingsRequest         *message);
-size_t raftoral__fetch_settings_request__get_packed_size
-                     (const Raftoral__FetchSettingsRequest   *message);
-size_t raftoral__fetch_settings_request__pack
-                     (const Raftoral__FetchSettingsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__fetch_settings_request__pack_to_buffer
-                     (const Raftoral__FetchSettingsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FetchSettingsRequest *
        raftoral__fetch_settings_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__fetch_settings_request__free_unpacked
-                     (Raftoral__FetchSettingsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FetchSettingsResponse methods */
 void   raftoral__fetch_settings_response__init
                      (Raftoral__FetchSettingsResponse         *message);
-size_t raftoral__fetch_settings_response__get_packed_size
-                     (const Raftoral__FetchSettingsResponse   *message);
-size_t raftoral__fetch_settings_response__pack
-                     (const Raftoral__FetchSettingsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__fetch_settings_response__pack_to_buffer
-                     (const Raftoral__FetchSettingsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FetchSettingsResponse *
        raftoral__fetch_settings_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__fetch_settings_response__free_unpacked
-                     (Raftoral__FetchSettingsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__AddVersionQueueRequest methods */
 void   raftoral__add_version_queue_request__init
                      (Raftoral__AddVersionQueueRequest         *message);
-size_t raftoral__add_version_queue_request__get_packed_size
-                     (const Raftoral__AddVersionQueueRequest   *message);
-size_t raftoral__add_version_queue_request__pack
-                     (const Raftoral__AddVersionQueueRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__add_version_queue_request__pack_to_buffer
-                     (const Raftoral__AddVersionQueueRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__AddVersionQueueRequest *
        raftoral__add_version_queue_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__add_version_queue_request__free_unpacked
-                     (Raftoral__AddVersionQueueRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__AddVersionQueueResponse methods */
 void   raftoral__add_version_queue_response__init
                      (Raftoral__AddVersionQueueResponse         *message);
-size_t raftoral__add_version_queue_response__get_packed_size
-                     (const Raftoral__AddVersionQueueResponse   *message);
-size_t raftoral__add_version_queue_response__pack
-                     (const Raftoral__AddVersionQueueResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__add_version_queue_response__pack_to_buffer
-                     (const Raftoral__AddVersionQueueResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__AddVersionQueueResponse *
        raftoral__add_version_queue_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__add_version_queue_response__free_unpacked
-                     (Raftoral__AddVersionQueueResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReportUsageRequest methods */
 void   raftoral__report_usage_request__init
                      (Raftoral__ReportUsageRequest         *message);
-size_t raftoral__report_usage_request__get_packed_size
-                     (const Raftoral__ReportUsageRequest   *message);
-size_t raftoral__report_usage_request__pack
-                     (const Raftoral__ReportUsageRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__report_usage_request__pack_to_buffer
-                     (const Raftoral__ReportUsageRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReportUsageRequest *
        raftoral__report_usage_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__report_usage_request__free_unpacked
-                     (Raftoral__ReportUsageRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReportUsageResponse methods */
 void   raftoral__report_usage_response__init
                      (Raftoral__ReportUsageResponse         *message);
-size_t raftoral__report_usage_response__get_packed_size
-                     (const Raftoral__ReportUsageResponse   *message);
-size_t raftoral__report_usage_response__pack
-                     (const Raftoral__ReportUsageResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__report_usage_response__pack_to_buffer
-                     (const Raftoral__ReportUsageResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReportUsageResponse *
        raftoral__report_usage_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__report_usage_response__free_unpacked
-                     (Raftoral__ReportUsageResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PromptUsageRequest methods */
 void   raftoral__prompt_usage_request__init
                      (Raftoral__PromptUsageRequest         *message);
-size_t raftoral__prompt_usage_request__get_packed_size
-                     (const Raftoral__PromptUsageRequest   *message);
-size_t raftoral__prompt_usage_request__pack
-                     (const Raftoral__PromptUsageRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__prompt_usage_request__pack_to_buffer
-                     (const Raftoral__PromptUsageRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PromptUsageRequest *
        raftoral__prompt_usage_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__prompt_usage_request__free_unpacked
-                     (Raftoral__PromptUsageRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PromptUsageResponse methods */
 void   raftoral__prompt_usage_response__init
                      (Raftoral__PromptUsageResponse         *message);
-size_t raftoral__prompt_usage_response__get_packed_size
-                     (const Raftoral__PromptUsageResponse   *message);
-size_t raftoral__prompt_usage_response__pack
-                     (const Raftoral__PromptUsageResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__prompt_usage_response__pack_to_buffer
-                     (const Raftoral__PromptUsageResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PromptUsageResponse *
        raftoral__prompt_usage_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__prompt_usage_response__free_unpacked
-                     (Raftoral__PromptUsageResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SyncRegistryRequest methods */
 void   raftoral__sync_registry_request__init
                      (Raftoral__SyncRegistryRequest         *message);
-size_t raftoral__sync_registry_request__get_packed_size
-                     (const Raftoral__SyncRegistryRequest   *message);
-size_t raftoral__sync_registry_request__pack
-                     (const Raftoral__SyncRegistryRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__sync_registry_request__pack_to_buffer
-                     (const Raftoral__SyncRegistryRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SyncRegistryRequest *
        raftoral__sync_registry_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__sync_registry_request__free_unpacked
-                     (Raftoral__SyncRegistryRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SyncRegistryResponse__EndpointDigestsEntry methods */
 void   raftoral__sync_registry_response__endpoint_digests_entry__init
                      (Raftoral__SyncRegistryResponse__EndpointDigestsEntry         *message);
 /* Raftoral__SyncRegistryResponse methods */
 void   raftoral__sync_registry_response__init
                      (Raftoral__SyncRegistryResponse         *message);
-size_t raftoral__sync_registry_response__get_packed_size
-                     (const Raftoral__SyncRegistryResponse   *message);
-size_t raftoral__sync_registry_response__pack
-                     (const Raftoral__SyncRegistryResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__sync_registry_response__pack_to_buffer
-                     (const Raftoral__SyncRegistryResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SyncRegistryResponse *
        raftoral__sync_registry_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__sync_registry_response__free_unpacked
-                     (Raftoral__SyncRegistryResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ForwardedCall methods */
 void   raftoral__forwarded_call__init
                      (Raftoral__ForwardedCall         *message);
-size_t raftoral__forwarded_call__get_packed_size
-                     (const Raftoral__ForwardedCall   *message);
-size_t raftoral__forwarded_call__pack
-                     (const Raftoral__ForwardedCall   *message,
-                      uint8_t             *out);
-size_t raftoral__forwarded_call__pack_to_buffer
-                     (const Raftoral__ForwardedCall   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ForwardedCall *
        raftoral__forwarded_call__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__forwarded_call__free_unpacked
-                     (Raftoral__ForwardedCall *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CallRouting methods */
 void   raftoral__call_routing__init
                      (Raftoral__CallRouting         *message);
-size_t raftoral__call_routing__get_packed_size
-                     (const Raftoral__CallRouting   *message);
-size_t raftoral__call_routing__pack
-                     (const Raftoral__CallRouting   *message,
-                      uint8_t             *out);
-size_t raftoral__call_routing__pack_to_buffer
-                     (const Raftoral__CallRouting   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CallRouting *
        raftoral__call_routing__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__call_routing__free_unpacked
-                     (Raftoral__CallRouting *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Relay methods */
 void   raftoral__relay__init
                      (Raftoral__Relay         *message);
-size_t raftoral__relay__get_packed_size
-                     (const Raftoral__Relay   *message);
-size_t raftoral__relay__pack
-                     (const Raftoral__Relay   *message,
-                      uint8_t             *out);
-size_t raftoral__relay__pack_to_buffer
-                     (const Raftoral__Relay   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Relay *
        raftoral__relay__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__relay__free_unpacked
-                     (Raftoral__Relay *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetProviderKeysRequest methods */
 void   raftoral__get_provider_keys_request__init
                      (Raftoral__GetProviderKeysRequest         *message);
-size_t raftoral__get_provider_keys_request__get_packed_size
-                     (const Raftoral__GetProviderKeysRequest   *message);
-size_t raftoral__get_provider_keys_request__pack
-                     (const Raftoral__GetProviderKeysRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_provider_keys_request__pack_to_buffer
-                     (const Raftoral__GetProviderKeysRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetProviderKeysRequest *
        raftoral__get_provider_keys_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_provider_keys_request__free_unpacked
-                     (Raftoral__GetProviderKeysRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetProviderKeysResponse methods */
 void   raftoral__get_provider_keys_response__init
                      (Raftoral__GetProviderKeysResponse         *message);
-size_t raftoral__get_provider_keys_response__get_packed_size
-                     (const Raftoral__GetProviderKeysResponse   *message);
-size_t raftoral__get_provider_keys_response__pack
-                     (const Raftoral__GetProviderKeysResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_provider_keys_response__pack_to_buffer
-                     (const Raftoral__GetProviderKeysResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetProviderKeysResponse *
        raftoral__get_provider_keys_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_provider_keys_response__free_unpacked
-                     (Raftoral__GetProviderKeysResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ProbeGroupRequest methods */
 void   raftoral__probe_group_request__init
                      (Raftoral__ProbeGroupRequest         *message);
-size_t raftoral__probe_group_request__get_packed_size
-                     (const Raftoral__ProbeGroupRequest   *message);
-size_t raftoral__probe_group_request__pack
-                     (const Raftoral__ProbeGroupRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__probe_group_request__pack_to_buffer
-                     (const Raftoral__ProbeGroupRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ProbeGroupRequest *
        raftoral__probe_group_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__probe_group_request__free_unpacked
-                     (Raftoral__ProbeGroupRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ProbeGroupResponse methods */
 void   raftoral__probe_group_response__init
                      (Raftoral__ProbeGroupResponse         *message);
-size_t raftoral__probe_group_response__get_packed_size
-                     (const Raftoral__ProbeGroupResponse   *message);
-size_t raftoral__probe_group_response__pack
-                     (const Raftoral__ProbeGroupResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__probe_group_response__pack_to_buffer
-                     (const Raftoral__ProbeGroupResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ProbeGroupResponse *
        raftoral__probe_group_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__probe_group_response__free_unpacked
-                     (Raftoral__ProbeGroupResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FailRefusedTaskRequest methods */
 void   raftoral__fail_refused_task_request__init
                      (Raftoral__FailRefusedTaskRequest         *message);
-size_t raftoral__fail_refused_task_request__get_packed_size
-                     (const Raftoral__FailRefusedTaskRequest   *message);
-size_t raftoral__fail_refused_task_request__pack
-                     (const Raftoral__FailRefusedTaskRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__fail_refused_task_request__pack_to_buffer
-                     (const Raftoral__FailRefusedTaskRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FailRefusedTaskRequest *
        raftoral__fail_refused_task_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__fail_refused_task_request__free_unpacked
-                     (Raftoral__FailRefusedTaskRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PollVisit methods */
 void   raftoral__poll_visit__init
                      (Raftoral__PollVisit         *message);
-size_t raftoral__poll_visit__get_packed_size
-                     (const Raftoral__PollVisit   *message);
-size_t raftoral__poll_visit__pack
-                     (const Raftoral__PollVisit   *message,
-                      uint8_t             *out);
-size_t raftoral__poll_visit__pack_to_buffer
-                     (const Raftoral__PollVisit   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PollVisit *
        raftoral__poll_visit__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__poll_visit__free_unpacked
-                     (Raftoral__PollVisit *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__TaskNotice methods */
 void   raftoral__task_notice__init
                      (Raftoral__TaskNotice         *message);
-size_t raftoral__task_notice__get_packed_size
-                     (const Raftoral__TaskNotice   *message);
-size_t raftoral__task_notice__pack
-                     (const Raftoral__TaskNotice   *message,
-                      uint8_t             *out);
-size_t raftoral__task_notice__pack_to_buffer
-                     (const Raftoral__TaskNotice   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TaskNotice *
        raftoral__task_notice__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__task_notice__free_unpacked
-                     (Raftoral__TaskNotice *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DescribeVersionQueuesRequest methods */
 void   raftoral__describe_version_queues_request__init
                      (Raftoral__DescribeVersionQueuesRequest         *message);
-size_t raftoral__describe_version_queues_request__get_packed_size
-                     (const Raftoral__DescribeVersionQueuesRequest   *message);
-size_t raftoral__describe_version_queues_request__pack
-                     (const Raftoral__DescribeVersionQueuesRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__describe_version_queues_request__pack_to_buffer
-                     (const Raftoral__DescribeVersionQueuesRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DescribeVersionQueuesRequest *
        raftoral__describe_version_queues_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__describe_version_queues_request__free_unpacked
-                     (Raftoral__DescribeVersionQueuesRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DescribeVersionQueuesResponse methods */
 void   raftoral__describe_version_queues_response__init
                      (Raftoral__DescribeVersionQueuesResponse         *message);
-size_t raftoral__describe_version_queues_response__get_packed_size
-                     (const Raftoral__DescribeVersionQueuesResponse   *message);
-size_t raftoral__describe_version_queues_response__pack
-                     (const Raftoral__DescribeVersionQueuesResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__describe_version_queues_response__pack_to_buffer
-                     (const Raftoral__DescribeVersionQueuesResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DescribeVersionQueuesResponse *
        raftoral__describe_version_queues_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__describe_version_queues_response__free_unpacked
-                     (Raftoral__DescribeVersionQueuesResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReturnTaskRequest methods */
 void   raftoral__return_task_request__init
                      (Raftoral__ReturnTaskRequest         *message);
-size_t raftoral__return_task_request__get_packed_size
-                     (const Raftoral__ReturnTaskRequest   *message);
-size_t raftoral__return_task_request__pack
-                     (const Raftoral__ReturnTaskRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__return_task_request__pack_to_buffer
-                     (const Raftoral__ReturnTaskRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReturnTaskRequest *
        raftoral__return_task_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__return_task_request__free_unpacked
-                     (Raftoral__ReturnTaskRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FindTaskRequest methods */
 void   raftoral__find_task_request__init
                      (Raftoral__FindTaskRequest         *message);
-size_t raftoral__find_task_request__get_packed_size
-                     (const Raftoral__FindTaskRequest   *message);
-size_t raftoral__find_task_request__pack
-                     (const Raftoral__FindTaskRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__find_task_request__pack_to_buffer
-                     (const Raftoral__FindTaskRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FindTaskRequest *
        raftoral__find_task_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__find_task_request__free_unpacked
-                     (Raftoral__FindTaskRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FindTaskResponse methods */
 void   raftoral__find_task_response__init
                      (Raftoral__FindTaskResponse         *message);
-size_t raftoral__find_task_response__get_packed_size
-                     (const Raftoral__FindTaskResponse   *message);
-size_t raftoral__find_task_response__pack
-                     (const Raftoral__FindTaskResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__find_task_response__pack_to_buffer
-                     (const Raftoral__FindTaskResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FindTaskResponse *
        raftoral__find_task_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__find_task_response__free_unpacked
-                     (Raftoral__FindTaskResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ForwardedAnswer methods */
 void   raftoral__forwarded_answer__init
                      (Raftoral__ForwardedAnswer         *message);
-size_t raftoral__forwarded_answer__get_packed_size
-                     (const Raftoral__ForwardedAnswer   *message);
-size_t raftoral__forwarded_answer__pack
-                     (const Raftoral__ForwardedAnswer   *message,
-                      uint8_t             *out);
-size_t raftoral__forwarded_answer__pack_to_buffer
-                     (const Raftoral__ForwardedAnswer   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ForwardedAnswer *
        raftoral__forwarded_answer__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__forwarded_answer__free_unpacked
-                     (Raftoral__ForwardedAnswer *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__NodeInstance methods */
 void   raftoral__node_instance__init
                      (Raftoral__NodeInstance         *message);
-size_t raftoral__node_instance__get_packed_size
-                     (const Raftoral__NodeInstance   *message);
-size_t raftoral__node_instance__pack
-                     (const Raftoral__NodeInstance   *message,
-                      uint8_t             *out);
-size_t raftoral__node_instance__pack_to_buffer
-                     (const Raftoral__NodeInstance   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__NodeInstance *
        raftoral__node_instance__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__node_instance__free_unpacked
-                     (Raftoral__NodeInstance *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GroupPosition methods */
 void   raftoral__group_position__init
                      (Raftoral__GroupPosition         *message);
-size_t raftoral__group_position__get_packed_size
-                     (const Raftoral__GroupPosition   *message);
-size_t raftoral__group_position__pack
-                     (const Raftoral__GroupPosition   *message,
-                      uint8_t             *out);
-size_t raftoral__group_position__pack_to_buffer
-                     (const Raftoral__GroupPosition   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GroupPosition *
        raftoral__group_position__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__group_position__free_unpacked
-                     (Raftoral__GroupPosition *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__HandshakeRequest methods */
 void   raftoral__handshake_request__init
                      (Raftoral__HandshakeRequest         *message);
-size_t raftoral__handshake_request__get_packed_size
-                     (const Raftoral__HandshakeRequest   *message);
-size_t raftoral__handshake_request__pack
-                     (const Raftoral__HandshakeRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__handshake_request__pack_to_buffer
-                     (const Raftoral__HandshakeRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__HandshakeRequest *
        raftoral__handshake_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__handshake_request__free_unpacked
-                     (Raftoral__HandshakeRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__HandshakeResponse methods */
 void   raftoral__handshake_response__init
                      (Raftoral__HandshakeResponse         *message);
-size_t raftoral__handshake_response__get_packed_size
-                     (const Raftoral__HandshakeResponse   *message);
-size_t raftoral__handshake_response__pack
-                     (const Raftoral__HandshakeResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__handshake_response__pack_to_buffer
-                     (const Raftoral__HandshakeResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__HandshakeResponse *
        raftoral__handshake_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__handshake_response__free_unpacked
-                     (Raftoral__HandshakeResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__InstanceReport methods */
 void   raftoral__instance_report__init
                      (Raftoral__InstanceReport         *message);
-size_t raftoral__instance_report__get_packed_size
-                     (const Raftoral__InstanceReport   *message);
-size_t raftoral__instance_report__pack
-                     (const Raftoral__InstanceReport   *message,
-                      uint8_t             *out);
-size_t raftoral__instance_report__pack_to_buffer
-                     (const Raftoral__InstanceReport   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__InstanceReport *
        raftoral__instance_report__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__instance_report__free_unpacked
-                     (Raftoral__InstanceReport *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReadImageRequest methods */
 void   raftoral__read_image_request__init
                      (Raftoral__ReadImageRequest         *message);
-size_t raftoral__read_image_request__get_packed_size
-                     (const Raftoral__ReadImageRequest   *message);
-size_t raftoral__read_image_request__pack
-                     (const Raftoral__ReadImageRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__read_image_request__pack_to_buffer
-                     (const Raftoral__ReadImageRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReadImageRequest *
        raftoral__read_image_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__read_image_request__free_unpacked
-                     (Raftoral__ReadImageRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__OfferImageRequest methods */
 void   raftoral__offer_image_request__init
                      (Raftoral__OfferImageRequest         *message);
-size_t raftoral__offer_image_request__get_packed_size
-                     (const Raftoral__OfferImageRequest   *message);
-size_t raftoral__offer_image_request__pack
-                     (const Raftoral__OfferImageRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__offer_image_request__pack_to_buffer
-                     (const Raftoral__OfferImageRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__OfferImageRequest *
        raftoral__offer_image_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__offer_image_request__free_unpacked
-                     (Raftoral__OfferImageRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__OfferImageResponse methods */
 void   raftoral__offer_image_response__init
                      (Raftoral__OfferImageResponse         *message);
-size_t raftoral__offer_image_response__get_packed_size
-                     (const Raftoral__OfferImageResponse   *message);
-size_t raftoral__offer_image_response__pack
-                     (const Raftoral__OfferImageResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__offer_image_response__pack_to_buffer
-                     (const Raftoral__OfferImageResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__OfferImageResponse *
        raftoral__offer_image_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__offer_image_response__free_unpacked
-                     (Raftoral__OfferImageResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReadImageResponse methods */
 void   raftoral__read_image_response__init
                      (Raftoral__ReadImageResponse         *message);
-size_t raftoral__read_image_response__get_packed_size
-                     (const Raftoral__ReadImageResponse   *message);
-size_t raftoral__read_image_response__pack
-                     (const Raftoral__ReadImageResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__read_image_response__pack_to_buffer
-                     (const Raftoral__ReadImageResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReadImageResponse *
        raftoral__read_image_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__read_image_response__free_unpacked
-                     (Raftoral__ReadImageResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RaftMessage methods */
 void   raftoral__raft_message__init
                      (Raftoral__RaftMessage         *message);
-size_t raftoral__raft_message__get_packed_size
-                     (const Raftoral__RaftMessage   *message);
-size_t raftoral__raft_message__pack
-                     (const Raftoral__RaftMessage   *message,
-                      uint8_t             *out);
-size_t raftoral__raft_message__pack_to_buffer
-                     (const Raftoral__RaftMessage   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RaftMessage *
        raftoral__raft_message__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__raft_message__free_unpacked
-                     (Raftoral__RaftMessage *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ArchiveProgress methods */
 void   raftoral__archive_progress__init
                      (Raftoral__ArchiveProgress         *message);
-size_t raftoral__archive_progress__get_packed_size
-                     (const Raftoral__ArchiveProgress   *message);
-size_t raftoral__archive_progress__pack
-                     (const Raftoral__ArchiveProgress   *message,
-                      uint8_t             *out);
-size_t raftoral__archive_progress__pack_to_buffer
-                     (const Raftoral__ArchiveProgress   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ArchiveProgress *
        raftoral__archive_progress__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__archive_progress__free_unpacked
-                     (Raftoral__ArchiveProgress *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MessageResponse methods */
 void   raftoral__message_response__init
                      (Raftoral__MessageResponse         *message);
-size_t raftoral__message_response__get_packed_size
-                     (const Raftoral__MessageResponse   *message);
-size_t raftoral__message_response__pack
-                     (const Raftoral__MessageResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__message_response__pack_to_buffer
-                     (const Raftoral__MessageResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MessageResponse *
        raftoral__message_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__message_response__free_unpacked
-                     (Raftoral__MessageResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CommandOrigin methods */
 void   raftoral__command_origin__init
                      (Raftoral__CommandOrigin         *message);
-size_t raftoral__command_origin__get_packed_size
-                     (const Raftoral__CommandOrigin   *message);
-size_t raftoral__command_origin__pack
-                     (const Raftoral__CommandOrigin   *message,
-                      uint8_t             *out);
-size_t raftoral__command_origin__pack_to_buffer
-                     (const Raftoral__CommandOrigin   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CommandOrigin *
        raftoral__command_origin__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__command_origin__free_unpacked
-                     (Raftoral__CommandOrigin *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MeetRequest methods */
 void   raftoral__meet_request__init
                      (Raftoral__MeetRequest         *message);
-size_t raftoral__meet_request__get_packed_size
-                     (const Raftoral__MeetRequest   *message);
-size_t raftoral__meet_request__pack
-                     (const Raftoral__MeetRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__meet_request__pack_to_buffer
-                     (const Raftoral__MeetRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MeetRequest *
        raftoral__meet_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__meet_request__free_unpacked
-                     (Raftoral__MeetRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MemberClaim methods */
 void   raftoral__member_claim__init
                      (Raftoral__MemberClaim         *message);
-size_t raftoral__member_claim__get_packed_size
-                     (const Raftoral__MemberClaim   *message);
-size_t raftoral__member_claim__pack
-                     (const Raftoral__MemberClaim   *message,
-                      uint8_t             *out);
-size_t raftoral__member_claim__pack_to_buffer
-                     (const Raftoral__MemberClaim   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MemberClaim *
        raftoral__member_claim__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__member_claim__free_unpacked
-                     (Raftoral__MemberClaim *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MetPeer methods */
 void   raftoral__met_peer__init
                      (Raftoral__MetPeer         *message);
-size_t raftoral__met_peer__get_packed_size
-                     (const Raftoral__MetPeer   *message);
-size_t raftoral__met_peer__pack
-                     (const Raftoral__MetPeer   *message,
-                      uint8_t             *out);
-size_t raftoral__met_peer__pack_to_buffer
-                     (const Raftoral__MetPeer   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MetPeer *
        raftoral__met_peer__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__met_peer__free_unpacked
-                     (Raftoral__MetPeer *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Founder methods */
 void   raftoral__founder__init
                      (Raftoral__Founder         *message);
-size_t raftoral__founder__get_packed_size
-                     (const Raftoral__Founder   *message);
-size_t raftoral__founder__pack
-                     (const Raftoral__Founder   *message,
-                      uint8_t             *out);
-size_t raftoral__founder__pack_to_buffer
-                     (const Raftoral__Founder   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Founder *
        raftoral__founder__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__founder__free_unpacked
-                     (Raftoral__Founder *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Roster methods */
 void   raftoral__roster__init
                      (Raftoral__Roster         *message);
-size_t raftoral__roster__get_packed_size
-                     (const Raftoral__Roster   *message);
-size_t raftoral__roster__pack
-                     (const Raftoral__Roster   *message,
-                      uint8_t             *out);
-size_t raftoral__roster__pack_to_buffer
-                     (const Raftoral__Roster   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Roster *
        raftoral__roster__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__roster__free_unpacked
-                     (Raftoral__Roster *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MeetResponse methods */
 void   raftoral__meet_response__init
                      (Raftoral__MeetResponse         *message);
-size_t raftoral__meet_response__get_packed_size
-                     (const Raftoral__MeetResponse   *message);
-size_t raftoral__meet_response__pack
-                     (const Raftoral__MeetResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__meet_response__pack_to_buffer
-                     (const Raftoral__MeetResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MeetResponse *
        raftoral__meet_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__meet_response__free_unpacked
-                     (Raftoral__MeetResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FoundingRecord methods */
 void   raftoral__founding_record__init
                      (Raftoral__FoundingRecord         *message);
-size_t raftoral__founding_record__get_packed_size
-                     (const Raftoral__FoundingRecord   *message);
-size_t raftoral__founding_record__pack
-                     (const Raftoral__FoundingRecord   *message,
-                      uint8_t             *out);
-size_t raftoral__founding_record__pack_to_buffer
-                     (const Raftoral__FoundingRecord   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FoundingRecord *
        raftoral__founding_record__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__founding_record__free_unpacked
-                     (Raftoral__FoundingRecord *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RivalRecord methods */
 void   raftoral__rival_record__init
                      (Raftoral__RivalRecord         *message);
-size_t raftoral__rival_record__get_packed_size
-                     (const Raftoral__RivalRecord   *message);
-size_t raftoral__rival_record__pack
-                     (const Raftoral__RivalRecord   *message,
-                      uint8_t             *out);
-size_t raftoral__rival_record__pack_to_buffer
-                     (const Raftoral__RivalRecord   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RivalRecord *
        raftoral__rival_record__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__rival_record__free_unpacked
-                     (Raftoral__RivalRecord *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DiscoveryRequest methods */
 void   raftoral__discovery_request__init
                      (Raftoral__DiscoveryRequest         *message);
-size_t raftoral__discovery_request__get_packed_size
-                     (const Raftoral__DiscoveryRequest   *message);
-size_t raftoral__discovery_request__pack
-                     (const Raftoral__DiscoveryRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__discovery_request__pack_to_buffer
-                     (const Raftoral__DiscoveryRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DiscoveryRequest *
        raftoral__discovery_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__discovery_request__free_unpacked
-                     (Raftoral__DiscoveryRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DiscoveryResponse methods */
 void   raftoral__discovery_response__init
                      (Raftoral__DiscoveryResponse         *message);
-size_t raftoral__discovery_response__get_packed_size
-                     (const Raftoral__DiscoveryResponse   *message);
-size_t raftoral__discovery_response__pack
-                     (const Raftoral__DiscoveryResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__discovery_response__pack_to_buffer
-                     (const Raftoral__DiscoveryResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DiscoveryResponse *
        raftoral__discovery_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__discovery_response__free_unpacked
-                     (Raftoral__DiscoveryResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MemberContact methods */
 void   raftoral__member_contact__init
                      (Raftoral__MemberContact         *message);
-size_t raftoral__member_contact__get_packed_size
-                     (const Raftoral__MemberContact   *message);
-size_t raftoral__member_contact__pack
-                     (const Raftoral__MemberContact   *message,
-                      uint8_t             *out);
-size_t raftoral__member_contact__pack_to_buffer
-                     (const Raftoral__MemberContact   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MemberContact *
        raftoral__member_contact__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__member_contact__free_unpacked
-                     (Raftoral__MemberContact *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__WorkflowCommand methods */
 void   raftoral__workflow_command__init
                      (Raftoral__WorkflowCommand         *message);
-size_t raftoral__workflow_command__get_packed_size
-                     (const Raftoral__WorkflowCommand   *message);
-size_t raftoral__workflow_command__pack
-                     (const Raftoral__WorkflowCommand   *message,
-                      uint8_t             *out);
-size_t raftoral__workflow_command__pack_to_buffer
-                     (const Raftoral__WorkflowCommand   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__WorkflowCommand *
        raftoral__workflow_command__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__workflow_command__free_unpacked
-                     (Raftoral__WorkflowCommand *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ExecutionInput methods */
 void   raftoral__execution_input__init
                      (Raftoral__ExecutionInput         *message);
-size_t raftoral__execution_input__get_packed_size
-                     (const Raftoral__ExecutionInput   *message);
-size_t raftoral__execution_input__pack
-                     (const Raftoral__ExecutionInput   *message,
-                      uint8_t             *out);
-size_t raftoral__execution_input__pack_to_buffer
-                     (const Raftoral__ExecutionInput   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ExecutionInput *
        raftoral__execution_input__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__execution_input__free_unpacked
-                     (Raftoral__ExecutionInput *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__WorkflowStart methods */
 void   raftoral__workflow_start__init
                      (Raftoral__WorkflowStart         *message);
-size_t raftoral__workflow_start__get_packed_size
-                     (const Raftoral__WorkflowStart   *message);
-size_t raftoral__workflow_start__pack
-                     (const Raftoral__WorkflowStart   *message,
-                      uint8_t             *out);
-size_t raftoral__workflow_start__pack_to_buffer
-                     (const Raftoral__WorkflowStart   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__WorkflowStart *
        raftoral__workflow_start__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__workflow_start__free_unpacked
-                     (Raftoral__WorkflowStart *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__WorkflowEnd methods */
 void   raftoral__workflow_end__init
                      (Raftoral__WorkflowEnd         *message);
-size_t raftoral__workflow_end__get_packed_size
-                     (const Raftoral__WorkflowEnd   *message);
-size_t raftoral__workflow_end__pack
-                     (const Raftoral__WorkflowEnd   *message,
-                      uint8_t             *out);
-size_t raftoral__workflow_end__pack_to_buffer
-                     (const Raftoral__WorkflowEnd   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__WorkflowEnd *
        raftoral__workflow_end__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__workflow_end__free_unpacked
-                     (Raftoral__WorkflowEnd *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RunObjects methods */
 void   raftoral__run_objects__init
                      (Raftoral__RunObjects         *message);
-size_t raftoral__run_objects__get_packed_size
-                     (const Raftoral__RunObjects   *message);
-size_t raftoral__run_objects__pack
-                     (const Raftoral__RunObjects   *message,
-                      uint8_t             *out);
-size_t raftoral__run_objects__pack_to_buffer
-                     (const Raftoral__RunObjects   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RunObjects *
        raftoral__run_objects__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__run_objects__free_unpacked
-                     (Raftoral__RunObjects *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__NextRun methods */
 void   raftoral__next_run__init
                      (Raftoral__NextRun         *message);
-size_t raftoral__next_run__get_packed_size
-                     (const Raftoral__NextRun   *message);
-size_t raftoral__next_run__pack
-                     (const Raftoral__NextRun   *message,
-                      uint8_t             *out);
-size_t raftoral__next_run__pack_to_buffer
-                     (const Raftoral__NextRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__NextRun *
        raftoral__next_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__next_run__free_unpacked
-                     (Raftoral__NextRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__WorkflowCheckpoint__SearchAttributesEntry methods */
 void   raftoral__workflow_checkpoint__search_attributes_entry__init
                      (Raftoral__WorkflowCheckpoint__SearchAttributesEntry         *message);
 /* Raftoral__WorkflowCheckpoint methods */
 void   raftoral__workflow_checkpoint__init
                      (Raftoral__WorkflowCheckpoint         *message);
-size_t raftoral__workflow_checkpoint__get_packed_size
-                     (const Raftoral__WorkflowCheckpoint   *message);
-size_t raftoral__workflow_checkpoint__pack
-                     (const Raftoral__WorkflowCheckpoint   *message,
-                      uint8_t             *out);
-size_t raftoral__workflow_checkpoint__pack_to_buffer
-                     (const Raftoral__WorkflowCheckpoint   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__WorkflowCheckpoint *
        raftoral__workflow_checkpoint__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__workflow_checkpoint__free_unpacked
-                     (Raftoral__WorkflowCheckpoint *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__EmittedBatch methods */
 void   raftoral__emitted_batch__init
                      (Raftoral__EmittedBatch         *message);
-size_t raftoral__emitted_batch__get_packed_size
-                     (const Raftoral__EmittedBatch   *message);
-size_t raftoral__emitted_batch__pack
-                     (const Raftoral__EmittedBatch   *message,
-                      uint8_t             *out);
-size_t raftoral__emitted_batch__pack_to_buffer
-                     (const Raftoral__EmittedBatch   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__EmittedBatch *
        raftoral__emitted_batch__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__emitted_batch__free_unpacked
-                     (Raftoral__EmittedBatch *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StepSlot methods */
 void   raftoral__step_slot__init
                      (Raftoral__StepSlot         *message);
-size_t raftoral__step_slot__get_packed_size
-                     (const Raftoral__StepSlot   *message);
-size_t raftoral__step_slot__pack
-                     (const Raftoral__StepSlot   *message,
-                      uint8_t             *out);
-size_t raftoral__step_slot__pack_to_buffer
-                     (const Raftoral__StepSlot   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StepSlot *
        raftoral__step_slot__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__step_slot__free_unpacked
-                     (Raftoral__StepSlot *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CallMarks methods */
 void   raftoral__call_marks__init
                      (Raftoral__CallMarks         *message);
-size_t raftoral__call_marks__get_packed_size
-                     (const Raftoral__CallMarks   *message);
-size_t raftoral__call_marks__pack
-                     (const Raftoral__CallMarks   *message,
-                      uint8_t             *out);
-size_t raftoral__call_marks__pack_to_buffer
-                     (const Raftoral__CallMarks   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CallMarks *
        raftoral__call_marks__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__call_marks__free_unpacked
-                     (Raftoral__CallMarks *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StepExhaustion methods */
 void   raftoral__step_exhaustion__init
                      (Raftoral__StepExhaustion         *message);
-size_t raftoral__step_exhaustion__get_packed_size
-                     (const Raftoral__StepExhaustion   *message);
-size_t raftoral__step_exhaustion__pack
-                     (const Raftoral__StepExhaustion   *message,
-                      uint8_t             *out);
-size_t raftoral__step_exhaustion__pack_to_buffer
-                     (const Raftoral__StepExhaustion   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StepExhaustion *
        raftoral__step_exhaustion__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__step_exhaustion__free_unpacked
-                     (Raftoral__StepExhaustion *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__OwnerChange methods */
 void   raftoral__owner_change__init
                      (Raftoral__OwnerChange         *message);
-size_t raftoral__owner_change__get_packed_size
-                     (const Raftoral__OwnerChange   *message);
-size_t raftoral__owner_change__pack
-                     (const Raftoral__OwnerChange   *message,
-                      uint8_t             *out);
-size_t raftoral__owner_change__pack_to_buffer
-                     (const Raftoral__OwnerChange   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__OwnerChange *
        raftoral__owner_change__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__owner_change__free_unpacked
-                     (Raftoral__OwnerChange *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__TimerStart methods */
 void   raftoral__timer_start__init
                      (Raftoral__TimerStart         *message);
-size_t raftoral__timer_start__get_packed_size
-                     (const Raftoral__TimerStart   *message);
-size_t raftoral__timer_start__pack
-                     (const Raftoral__TimerStart   *message,
-                      uint8_t             *out);
-size_t raftoral__timer_start__pack_to_buffer
-                     (const Raftoral__TimerStart   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TimerStart *
        raftoral__timer_start__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__timer_start__free_unpacked
-                     (Raftoral__TimerStart *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__TimerFire methods */
 void   raftoral__timer_fire__init
                      (Raftoral__TimerFire         *message);
-size_t raftoral__timer_fire__get_packed_size
-                     (const Raftoral__TimerFire   *message);
-size_t raftoral__timer_fire__pack
-                     (const Raftoral__TimerFire   *message,
-                      uint8_t             *out);
-size_t raftoral__timer_fire__pack_to_buffer
-                     (const Raftoral__TimerFire   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TimerFire *
        raftoral__timer_fire__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__timer_fire__free_unpacked
-                     (Raftoral__TimerFire *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SignalWait methods */
 void   raftoral__signal_wait__init
                      (Raftoral__SignalWait         *message);
-size_t raftoral__signal_wait__get_packed_size
-                     (const Raftoral__SignalWait   *message);
-size_t raftoral__signal_wait__pack
-                     (const Raftoral__SignalWait   *message,
-                      uint8_t             *out);
-size_t raftoral__signal_wait__pack_to_buffer
-                     (const Raftoral__SignalWait   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SignalWait *
        raftoral__signal_wait__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__signal_wait__free_unpacked
-                     (Raftoral__SignalWait *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__UpdateVerdict methods */
 void   raftoral__update_verdict__init
                      (Raftoral__UpdateVerdict         *message);
-size_t raftoral__update_verdict__get_packed_size
-                     (const Raftoral__UpdateVerdict   *message);
-size_t raftoral__update_verdict__pack
-                     (const Raftoral__UpdateVerdict   *message,
-                      uint8_t             *out);
-size_t raftoral__update_verdict__pack_to_buffer
-                     (const Raftoral__UpdateVerdict   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__UpdateVerdict *
        raftoral__update_verdict__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__update_verdict__free_unpacked
-                     (Raftoral__UpdateVerdict *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Delegation methods */
 void   raftoral__delegation__init
                      (Raftoral__Delegation         *message);
-size_t raftoral__delegation__get_packed_size
-                     (const Raftoral__Delegation   *message);
-size_t raftoral__delegation__pack
-                     (const Raftoral__Delegation   *message,
-                      uint8_t             *out);
-size_t raftoral__delegation__pack_to_buffer
-                     (const Raftoral__Delegation   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Delegation *
        raftoral__delegation__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__delegation__free_unpacked
-                     (Raftoral__Delegation *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RunStall methods */
 void   raftoral__run_stall__init
                      (Raftoral__RunStall         *message);
-size_t raftoral__run_stall__get_packed_size
-                     (const Raftoral__RunStall   *message);
-size_t raftoral__run_stall__pack
-                     (const Raftoral__RunStall   *message,
-                      uint8_t             *out);
-size_t raftoral__run_stall__pack_to_buffer
-                     (const Raftoral__RunStall   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RunStall *
        raftoral__run_stall__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__run_stall__free_unpacked
-                     (Raftoral__RunStall *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GroupSettings methods */
 void   raftoral__group_settings__init
                      (Raftoral__GroupSettings         *message);
-size_t raftoral__group_settings__get_packed_size
-                     (const Raftoral__GroupSettings   *message);
-size_t raftoral__group_settings__pack
-                     (const Raftoral__GroupSettings   *message,
-                      uint8_t             *out);
-size_t raftoral__group_settings__pack_to_buffer
-                     (const Raftoral__GroupSettings   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GroupSettings *
        raftoral__group_settings__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__group_settings__free_unpacked
-                     (Raftoral__GroupSettings *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Payload methods */
 void   raftoral__payload__init
                      (Raftoral__Payload         *message);
-size_t raftoral__payload__get_packed_size
-                     (const Raftoral__Payload   *message);
-size_t raftoral__payload__pack
-                     (const Raftoral__Payload   *message,
-                      uint8_t             *out);
-size_t raftoral__payload__pack_to_buffer
-                     (const Raftoral__Payload   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Payload *
        raftoral__payload__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__payload__free_unpacked
-                     (Raftoral__Payload *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StartWorkflowRequest methods */
 void   raftoral__start_workflow_request__init
                      (Raftoral__StartWorkflowRequest         *message);
-size_t raftoral__start_workflow_request__get_packed_size
-                     (const Raftoral__StartWorkflowRequest   *message);
-size_t raftoral__start_workflow_request__pack
-                     (const Raftoral__StartWorkflowRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__start_workflow_request__pack_to_buffer
-                     (const Raftoral__StartWorkflowRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StartWorkflowRequest *
        raftoral__start_workflow_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__start_workflow_request__free_unpacked
-                     (Raftoral__StartWorkflowRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RunOptions__MemoEntry methods */
 void   raftoral__run_options__memo_entry__init
                      (Raftoral__RunOptions__MemoEntry         *message);
@@ -5873,136 +5015,59 @@ void   raftoral__run_options__search_attributes_entry__init
 /* Raftoral__RunOptions methods */
 void   raftoral__run_options__init
                      (Raftoral__RunOptions         *message);
-size_t raftoral__run_options__get_packed_size
-                     (const Raftoral__RunOptions   *message);
-size_t raftoral__run_options__pack
-                     (const Raftoral__RunOptions   *message,
-                      uint8_t             *out);
-size_t raftoral__run_options__pack_to_buffer
-                     (const Raftoral__RunOptions   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RunOptions *
        raftoral__run_options__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__run_options__free_unpacked
-                     (Raftoral__RunOptions *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StartWorkflowResponse methods */
 void   raftoral__start_workflow_response__init
                      (Raftoral__StartWorkflowResponse         *message);
-size_t raftoral__start_workflow_response__get_packed_size
-                     (const Raftoral__StartWorkflowResponse   *message);
-size_t raftoral__start_workflow_response__pack
-                     (const Raftoral__StartWorkflowResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__start_workflow_response__pack_to_buffer
-                     (const Raftoral__StartWorkflowResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StartWorkflowResponse *
        raftoral__start_workflow_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__start_workflow_response__free_unpacked
-                     (Raftoral__StartWorkflowResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetWorkflowResultRequest methods */
 void   raftoral__get_workflow_result_request__init
                      (Raftoral__GetWorkflowResultRequest         *message);
-size_t raftoral__get_workflow_result_request__get_packed_size
-                     (const Raftoral__GetWorkflowResultRequest   *message);
-size_t raftoral__get_workflow_result_request__pack
-                     (const Raftoral__GetWorkflowResultRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_workflow_result_request__pack_to_buffer
-                     (const Raftoral__GetWorkflowResultRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetWorkflowResultRequest *
        raftoral__get_workflow_result_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_workflow_result_request__free_unpacked
-                     (Raftoral__GetWorkflowResultRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetWorkflowResultResponse methods */
 void   raftoral__get_workflow_result_response__init
                      (Raftoral__GetWorkflowResultResponse         *message);
-size_t raftoral__get_workflow_result_response__get_packed_size
-                     (const Raftoral__GetWorkflowResultResponse   *message);
-size_t raftoral__get_workflow_result_response__pack
-                     (const Raftoral__GetWorkflowResultResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_workflow_result_response__pack_to_buffer
-                     (const Raftoral__GetWorkflowResultResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetWorkflowResultResponse *
        raftoral__get_workflow_result_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_workflow_result_response__free_unpacked
-                     (Raftoral__GetWorkflowResultResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DescribeWorkflowRequest methods */
 void   raftoral__describe_workflow_request__init
                      (Raftoral__DescribeWorkflowRequest         *message);
-size_t raftoral__describe_workflow_request__get_packed_size
-                     (const Raftoral__DescribeWorkflowRequest   *message);
-size_t raftoral__describe_workflow_request__pack
-                     (const Raftoral__DescribeWorkflowRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__describe_workflow_request__pack_to_buffer
-                     (const Raftoral__DescribeWorkflowRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DescribeWorkflowRequest *
        raftoral__describe_workflow_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__describe_workflow_request__free_unpacked
-                     (Raftoral__DescribeWorkflowRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__WorkflowSummary methods */
 void   raftoral__workflow_summary__init
                      (Raftoral__WorkflowSummary         *message);
-size_t raftoral__workflow_summary__get_packed_size
-                     (const Raftoral__WorkflowSummary   *message);
-size_t raftoral__workflow_summary__pack
-                     (const Raftoral__WorkflowSummary   *message,
-                      uint8_t             *out);
-size_t raftoral__workflow_summary__pack_to_buffer
-                     (const Raftoral__WorkflowSummary   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__WorkflowSummary *
        raftoral__workflow_summary__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__workflow_summary__free_unpacked
-                     (Raftoral__WorkflowSummary *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CheckpointSummary methods */
 void   raftoral__checkpoint_summary__init
                      (Raftoral__CheckpointSummary         *message);
-size_t raftoral__checkpoint_summary__get_packed_size
-                     (const Raftoral__CheckpointSummary   *message);
-size_t raftoral__checkpoint_summary__pack
-                     (const Raftoral__CheckpointSummary   *message,
-                      uint8_t             *out);
-size_t raftoral__checkpoint_summary__pack_to_buffer
-                     (const Raftoral__CheckpointSummary   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CheckpointSummary *
        raftoral__checkpoint_summary__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__checkpoint_summary__free_unpacked
-                     (Raftoral__CheckpointSummary *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DescribeWorkflowResponse__MemoEntry methods */
 void   raftoral__describe_workflow_response__memo_entry__init
                      (Raftoral__DescribeWorkflowResponse__MemoEntry         *message);
@@ -6012,1605 +5077,681 @@ void   raftoral__describe_workflow_response__search_attributes_entry__init
 /* Raftoral__DescribeWorkflowResponse methods */
 void   raftoral__describe_workflow_response__init
                      (Raftoral__DescribeWorkflowResponse         *message);
-size_t raftoral__describe_workflow_response__get_packed_size
-                     (const Raftoral__DescribeWorkflowResponse   *message);
-size_t raftoral__describe_workflow_response__pack
-                     (const Raftoral__DescribeWorkflowResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__describe_workflow_response__pack_to_buffer
-                     (const Raftoral__DescribeWorkflowResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DescribeWorkflowResponse *
        raftoral__describe_workflow_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__describe_workflow_response__free_unpacked
-                     (Raftoral__DescribeWorkflowResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListWorkflowsRequest methods */
 void   raftoral__list_workflows_request__init
                      (Raftoral__ListWorkflowsRequest         *message);
-size_t raftoral__list_workflows_request__get_packed_size
-                     (const Raftoral__ListWorkflowsRequest   *message);
-size_t raftoral__list_workflows_request__pack
-                     (const Raftoral__ListWorkflowsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__list_workflows_request__pack_to_buffer
-                     (const Raftoral__ListWorkflowsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListWorkflowsRequest *
        raftoral__list_workflows_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_workflows_request__free_unpacked
-                     (Raftoral__ListWorkflowsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListWorkflowsResponse methods */
 void   raftoral__list_workflows_response__init
                      (Raftoral__ListWorkflowsResponse         *message);
-size_t raftoral__list_workflows_response__get_packed_size
-                     (const Raftoral__ListWorkflowsResponse   *message);
-size_t raftoral__list_workflows_response__pack
-                     (const Raftoral__ListWorkflowsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__list_workflows_response__pack_to_buffer
-                     (const Raftoral__ListWorkflowsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListWorkflowsResponse *
        raftoral__list_workflows_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_workflows_response__free_unpacked
-                     (Raftoral__ListWorkflowsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__WorkflowCount methods */
 void   raftoral__workflow_count__init
                      (Raftoral__WorkflowCount         *message);
-size_t raftoral__workflow_count__get_packed_size
-                     (const Raftoral__WorkflowCount   *message);
-size_t raftoral__workflow_count__pack
-                     (const Raftoral__WorkflowCount   *message,
-                      uint8_t             *out);
-size_t raftoral__workflow_count__pack_to_buffer
-                     (const Raftoral__WorkflowCount   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__WorkflowCount *
        raftoral__workflow_count__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__workflow_count__free_unpacked
-                     (Raftoral__WorkflowCount *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__TerminateWorkflowRequest methods */
 void   raftoral__terminate_workflow_request__init
                      (Raftoral__TerminateWorkflowRequest         *message);
-size_t raftoral__terminate_workflow_request__get_packed_size
-                     (const Raftoral__TerminateWorkflowRequest   *message);
-size_t raftoral__terminate_workflow_request__pack
-                     (const Raftoral__TerminateWorkflowRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__terminate_workflow_request__pack_to_buffer
-                     (const Raftoral__TerminateWorkflowRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TerminateWorkflowRequest *
        raftoral__terminate_workflow_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__terminate_workflow_request__free_unpacked
-                     (Raftoral__TerminateWorkflowRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__TerminateWorkflowResponse methods */
 void   raftoral__terminate_workflow_response__init
                      (Raftoral__TerminateWorkflowResponse         *message);
-size_t raftoral__terminate_workflow_response__get_packed_size
-                     (const Raftoral__TerminateWorkflowResponse   *message);
-size_t raftoral__terminate_workflow_response__pack
-                     (const Raftoral__TerminateWorkflowResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__terminate_workflow_response__pack_to_buffer
-                     (const Raftoral__TerminateWorkflowResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TerminateWorkflowResponse *
        raftoral__terminate_workflow_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__terminate_workflow_response__free_unpacked
-                     (Raftoral__TerminateWorkflowResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DeleteWorkflowRequest methods */
 void   raftoral__delete_workflow_request__init
                      (Raftoral__DeleteWorkflowRequest         *message);
-size_t raftoral__delete_workflow_request__get_packed_size
-                     (const Raftoral__DeleteWorkflowRequest   *message);
-size_t raftoral__delete_workflow_request__pack
-                     (const Raftoral__DeleteWorkflowRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__delete_workflow_request__pack_to_buffer
-                     (const Raftoral__DeleteWorkflowRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DeleteWorkflowRequest *
        raftoral__delete_workflow_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__delete_workflow_request__free_unpacked
-                     (Raftoral__DeleteWorkflowRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DeleteWorkflowResponse methods */
 void   raftoral__delete_workflow_response__init
                      (Raftoral__DeleteWorkflowResponse         *message);
-size_t raftoral__delete_workflow_response__get_packed_size
-                     (const Raftoral__DeleteWorkflowResponse   *message);
-size_t raftoral__delete_workflow_response__pack
-                     (const Raftoral__DeleteWorkflowResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__delete_workflow_response__pack_to_buffer
-                     (const Raftoral__DeleteWorkflowResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DeleteWorkflowResponse *
        raftoral__delete_workflow_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__delete_workflow_response__free_unpacked
-                     (Raftoral__DeleteWorkflowResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RunningLimit methods */
 void   raftoral__running_limit__init
                      (Raftoral__RunningLimit         *message);
-size_t raftoral__running_limit__get_packed_size
-                     (const Raftoral__RunningLimit   *message);
-size_t raftoral__running_limit__pack
-                     (const Raftoral__RunningLimit   *message,
-                      uint8_t             *out);
-size_t raftoral__running_limit__pack_to_buffer
-                     (const Raftoral__RunningLimit   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RunningLimit *
        raftoral__running_limit__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__running_limit__free_unpacked
-                     (Raftoral__RunningLimit *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SetLimitRequest methods */
 void   raftoral__set_limit_request__init
                      (Raftoral__SetLimitRequest         *message);
-size_t raftoral__set_limit_request__get_packed_size
-                     (const Raftoral__SetLimitRequest   *message);
-size_t raftoral__set_limit_request__pack
-                     (const Raftoral__SetLimitRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__set_limit_request__pack_to_buffer
-                     (const Raftoral__SetLimitRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SetLimitRequest *
        raftoral__set_limit_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__set_limit_request__free_unpacked
-                     (Raftoral__SetLimitRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SetLimitResponse methods */
 void   raftoral__set_limit_response__init
                      (Raftoral__SetLimitResponse         *message);
-size_t raftoral__set_limit_response__get_packed_size
-                     (const Raftoral__SetLimitResponse   *message);
-size_t raftoral__set_limit_response__pack
-                     (const Raftoral__SetLimitResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__set_limit_response__pack_to_buffer
-                     (const Raftoral__SetLimitResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SetLimitResponse *
        raftoral__set_limit_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__set_limit_response__free_unpacked
-                     (Raftoral__SetLimitResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CreateLimitRequest methods */
 void   raftoral__create_limit_request__init
                      (Raftoral__CreateLimitRequest         *message);
-size_t raftoral__create_limit_request__get_packed_size
-                     (const Raftoral__CreateLimitRequest   *message);
-size_t raftoral__create_limit_request__pack
-                     (const Raftoral__CreateLimitRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__create_limit_request__pack_to_buffer
-                     (const Raftoral__CreateLimitRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CreateLimitRequest *
        raftoral__create_limit_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__create_limit_request__free_unpacked
-                     (Raftoral__CreateLimitRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CreateLimitResponse methods */
 void   raftoral__create_limit_response__init
                      (Raftoral__CreateLimitResponse         *message);
-size_t raftoral__create_limit_response__get_packed_size
-                     (const Raftoral__CreateLimitResponse   *message);
-size_t raftoral__create_limit_response__pack
-                     (const Raftoral__CreateLimitResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__create_limit_response__pack_to_buffer
-                     (const Raftoral__CreateLimitResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CreateLimitResponse *
        raftoral__create_limit_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__create_limit_response__free_unpacked
-                     (Raftoral__CreateLimitResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CreateRateRequest methods */
 void   raftoral__create_rate_request__init
                      (Raftoral__CreateRateRequest         *message);
-size_t raftoral__create_rate_request__get_packed_size
-                     (const Raftoral__CreateRateRequest   *message);
-size_t raftoral__create_rate_request__pack
-                     (const Raftoral__CreateRateRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__create_rate_request__pack_to_buffer
-                     (const Raftoral__CreateRateRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CreateRateRequest *
        raftoral__create_rate_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__create_rate_request__free_unpacked
-                     (Raftoral__CreateRateRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CreateRateResponse methods */
 void   raftoral__create_rate_response__init
                      (Raftoral__CreateRateResponse         *message);
-size_t raftoral__create_rate_response__get_packed_size
-                     (const Raftoral__CreateRateResponse   *message);
-size_t raftoral__create_rate_response__pack
-                     (const Raftoral__CreateRateResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__create_rate_response__pack_to_buffer
-                     (const Raftoral__CreateRateResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CreateRateResponse *
        raftoral__create_rate_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__create_rate_response__free_unpacked
-                     (Raftoral__CreateRateResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DeclaredLimit methods */
 void   raftoral__declared_limit__init
                      (Raftoral__DeclaredLimit         *message);
-size_t raftoral__declared_limit__get_packed_size
-                     (const Raftoral__DeclaredLimit   *message);
-size_t raftoral__declared_limit__pack
-                     (const Raftoral__DeclaredLimit   *message,
-                      uint8_t             *out);
-size_t raftoral__declared_limit__pack_to_buffer
-                     (const Raftoral__DeclaredLimit   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DeclaredLimit *
        raftoral__declared_limit__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__declared_limit__free_unpacked
-                     (Raftoral__DeclaredLimit *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DeclareRequest methods */
 void   raftoral__declare_request__init
                      (Raftoral__DeclareRequest         *message);
-size_t raftoral__declare_request__get_packed_size
-                     (const Raftoral__DeclareRequest   *message);
-size_t raftoral__declare_request__pack
-                     (const Raftoral__DeclareRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__declare_request__pack_to_buffer
-                     (const Raftoral__DeclareRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DeclareRequest *
        raftoral__declare_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__declare_request__free_unpacked
-                     (Raftoral__DeclareRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DeclaredSchedule methods */
 void   raftoral__declared_schedule__init
                      (Raftoral__DeclaredSchedule         *message);
-size_t raftoral__declared_schedule__get_packed_size
-                     (const Raftoral__DeclaredSchedule   *message);
-size_t raftoral__declared_schedule__pack
-                     (const Raftoral__DeclaredSchedule   *message,
-                      uint8_t             *out);
-size_t raftoral__declared_schedule__pack_to_buffer
-                     (const Raftoral__DeclaredSchedule   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DeclaredSchedule *
        raftoral__declared_schedule__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__declared_schedule__free_unpacked
-                     (Raftoral__DeclaredSchedule *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DeclareResponse methods */
 void   raftoral__declare_response__init
                      (Raftoral__DeclareResponse         *message);
-size_t raftoral__declare_response__get_packed_size
-                     (const Raftoral__DeclareResponse   *message);
-size_t raftoral__declare_response__pack
-                     (const Raftoral__DeclareResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__declare_response__pack_to_buffer
-                     (const Raftoral__DeclareResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DeclareResponse *
        raftoral__declare_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__declare_response__free_unpacked
-                     (Raftoral__DeclareResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__LiftOverrideRequest methods */
 void   raftoral__lift_override_request__init
                      (Raftoral__LiftOverrideRequest         *message);
-size_t raftoral__lift_override_request__get_packed_size
-                     (const Raftoral__LiftOverrideRequest   *message);
-size_t raftoral__lift_override_request__pack
-                     (const Raftoral__LiftOverrideRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__lift_override_request__pack_to_buffer
-                     (const Raftoral__LiftOverrideRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__LiftOverrideRequest *
        raftoral__lift_override_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__lift_override_request__free_unpacked
-                     (Raftoral__LiftOverrideRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__LiftOverrideResponse methods */
 void   raftoral__lift_override_response__init
                      (Raftoral__LiftOverrideResponse         *message);
-size_t raftoral__lift_override_response__get_packed_size
-                     (const Raftoral__LiftOverrideResponse   *message);
-size_t raftoral__lift_override_response__pack
-                     (const Raftoral__LiftOverrideResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__lift_override_response__pack_to_buffer
-                     (const Raftoral__LiftOverrideResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__LiftOverrideResponse *
        raftoral__lift_override_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__lift_override_response__free_unpacked
-                     (Raftoral__LiftOverrideResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SetNamespaceLimitsRequest__LimitsEntry methods */
 void   raftoral__set_namespace_limits_request__limits_entry__init
                      (Raftoral__SetNamespaceLimitsRequest__LimitsEntry         *message);
 /* Raftoral__SetNamespaceLimitsRequest methods */
 void   raftoral__set_namespace_limits_request__init
                      (Raftoral__SetNamespaceLimitsRequest         *message);
-size_t raftoral__set_namespace_limits_request__get_packed_size
-                     (const Raftoral__SetNamespaceLimitsRequest   *message);
-size_t raftoral__set_namespace_limits_request__pack
-                     (const Raftoral__SetNamespaceLimitsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__set_namespace_limits_request__pack_to_buffer
-                     (const Raftoral__SetNamespaceLimitsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SetNamespaceLimitsRequest *
        raftoral__set_namespace_limits_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__set_namespace_limits_request__free_unpacked
-                     (Raftoral__SetNamespaceLimitsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SetNamespaceLimitsResponse methods */
 void   raftoral__set_namespace_limits_response__init
                      (Raftoral__SetNamespaceLimitsResponse         *message);
-size_t raftoral__set_namespace_limits_response__get_packed_size
-                     (const Raftoral__SetNamespaceLimitsResponse   *message);
-size_t raftoral__set_namespace_limits_response__pack
-                     (const Raftoral__SetNamespaceLimitsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__set_namespace_limits_response__pack_to_buffer
-                     (const Raftoral__SetNamespaceLimitsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SetNamespaceLimitsResponse *
        raftoral__set_namespace_limits_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__set_namespace_limits_response__free_unpacked
-                     (Raftoral__SetNamespaceLimitsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetWorkerLimitsRequest methods */
 void   raftoral__get_worker_limits_request__init
                      (Raftoral__GetWorkerLimitsRequest         *message);
-size_t raftoral__get_worker_limits_request__get_packed_size
-                     (const Raftoral__GetWorkerLimitsRequest   *message);
-size_t raftoral__get_worker_limits_request__pack
-                     (const Raftoral__GetWorkerLimitsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_worker_limits_request__pack_to_buffer
-                     (const Raftoral__GetWorkerLimitsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetWorkerLimitsRequest *
        raftoral__get_worker_limits_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_worker_limits_request__free_unpacked
-                     (Raftoral__GetWorkerLimitsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetWorkerLimitsResponse methods */
 void   raftoral__get_worker_limits_response__init
                      (Raftoral__GetWorkerLimitsResponse         *message);
-size_t raftoral__get_worker_limits_response__get_packed_size
-                     (const Raftoral__GetWorkerLimitsResponse   *message);
-size_t raftoral__get_worker_limits_response__pack
-                     (const Raftoral__GetWorkerLimitsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_worker_limits_response__pack_to_buffer
-                     (const Raftoral__GetWorkerLimitsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetWorkerLimitsResponse *
        raftoral__get_worker_limits_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_worker_limits_response__free_unpacked
-                     (Raftoral__GetWorkerLimitsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetNamespaceUsageRequest methods */
 void   raftoral__get_namespace_usage_request__init
                      (Raftoral__GetNamespaceUsageRequest         *message);
-size_t raftoral__get_namespace_usage_request__get_packed_size
-                     (const Raftoral__GetNamespaceUsageRequest   *message);
-size_t raftoral__get_namespace_usage_request__pack
-                     (const Raftoral__GetNamespaceUsageRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_namespace_usage_request__pack_to_buffer
-                     (const Raftoral__GetNamespaceUsageRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetNamespaceUsageRequest *
        raftoral__get_namespace_usage_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_namespace_usage_request__free_unpacked
-                     (Raftoral__GetNamespaceUsageRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetNamespaceUsageResponse__LimitsEntry methods */
 void   raftoral__get_namespace_usage_response__limits_entry__init
                      (Raftoral__GetNamespaceUsageResponse__LimitsEntry         *message);
 /* Raftoral__GetNamespaceUsageResponse methods */
 void   raftoral__get_namespace_usage_response__init
                      (Raftoral__GetNamespaceUsageResponse         *message);
-size_t raftoral__get_namespace_usage_response__get_packed_size
-                     (const Raftoral__GetNamespaceUsageResponse   *message);
-size_t raftoral__get_namespace_usage_response__pack
-                     (const Raftoral__GetNamespaceUsageResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_namespace_usage_response__pack_to_buffer
-                     (const Raftoral__GetNamespaceUsageResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetNamespaceUsageResponse *
        raftoral__get_namespace_usage_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_namespace_usage_response__free_unpacked
-                     (Raftoral__GetNamespaceUsageResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListLimitsRequest methods */
 void   raftoral__list_limits_request__init
                      (Raftoral__ListLimitsRequest         *message);
-size_t raftoral__list_limits_request__get_packed_size
-                     (const Raftoral__ListLimitsRequest   *message);
-size_t raftoral__list_limits_request__pack
-                     (const Raftoral__ListLimitsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__list_limits_request__pack_to_buffer
-                     (const Raftoral__ListLimitsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListLimitsRequest *
        raftoral__list_limits_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_limits_request__free_unpacked
-                     (Raftoral__ListLimitsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListLimitsResponse methods */
 void   raftoral__list_limits_response__init
                      (Raftoral__ListLimitsResponse         *message);
-size_t raftoral__list_limits_response__get_packed_size
-                     (const Raftoral__ListLimitsResponse   *message);
-size_t raftoral__list_limits_response__pack
-                     (const Raftoral__ListLimitsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__list_limits_response__pack_to_buffer
-                     (const Raftoral__ListLimitsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListLimitsResponse *
        raftoral__list_limits_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_limits_response__free_unpacked
-                     (Raftoral__ListLimitsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__LimitUsage methods */
 void   raftoral__limit_usage__init
                      (Raftoral__LimitUsage         *message);
-size_t raftoral__limit_usage__get_packed_size
-                     (const Raftoral__LimitUsage   *message);
-size_t raftoral__limit_usage__pack
-                     (const Raftoral__LimitUsage   *message,
-                      uint8_t             *out);
-size_t raftoral__limit_usage__pack_to_buffer
-                     (const Raftoral__LimitUsage   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__LimitUsage *
        raftoral__limit_usage__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__limit_usage__free_unpacked
-                     (Raftoral__LimitUsage *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SignalWorkflowRequest methods */
 void   raftoral__signal_workflow_request__init
                      (Raftoral__SignalWorkflowRequest         *message);
-size_t raftoral__signal_workflow_request__get_packed_size
-                     (const Raftoral__SignalWorkflowRequest   *message);
-size_t raftoral__signal_workflow_request__pack
-                     (const Raftoral__SignalWorkflowRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__signal_workflow_request__pack_to_buffer
-                     (const Raftoral__SignalWorkflowRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SignalWorkflowRequest *
        raftoral__signal_workflow_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__signal_workflow_request__free_unpacked
-                     (Raftoral__SignalWorkflowRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SignalWorkflowResponse methods */
 void   raftoral__signal_workflow_response__init
                      (Raftoral__SignalWorkflowResponse         *message);
-size_t raftoral__signal_workflow_response__get_packed_size
-                     (const Raftoral__SignalWorkflowResponse   *message);
-size_t raftoral__signal_workflow_response__pack
-                     (const Raftoral__SignalWorkflowResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__signal_workflow_response__pack_to_buffer
-                     (const Raftoral__SignalWorkflowResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SignalWorkflowResponse *
        raftoral__signal_workflow_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__signal_workflow_response__free_unpacked
-                     (Raftoral__SignalWorkflowResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CancelWorkflowRequest methods */
 void   raftoral__cancel_workflow_request__init
                      (Raftoral__CancelWorkflowRequest         *message);
-size_t raftoral__cancel_workflow_request__get_packed_size
-                     (const Raftoral__CancelWorkflowRequest   *message);
-size_t raftoral__cancel_workflow_request__pack
-                     (const Raftoral__CancelWorkflowRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__cancel_workflow_request__pack_to_buffer
-                     (const Raftoral__CancelWorkflowRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CancelWorkflowRequest *
        raftoral__cancel_workflow_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__cancel_workflow_request__free_unpacked
-                     (Raftoral__CancelWorkflowRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CancelWorkflowResponse methods */
 void   raftoral__cancel_workflow_response__init
                      (Raftoral__CancelWorkflowResponse         *message);
-size_t raftoral__cancel_workflow_response__get_packed_size
-                     (const Raftoral__CancelWorkflowResponse   *message);
-size_t raftoral__cancel_workflow_response__pack
-                     (const Raftoral__CancelWorkflowResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__cancel_workflow_response__pack_to_buffer
-                     (const Raftoral__CancelWorkflowResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CancelWorkflowResponse *
        raftoral__cancel_workflow_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__cancel_workflow_response__free_unpacked
-                     (Raftoral__CancelWorkflowResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetWorkflowProgressRequest methods */
 void   raftoral__get_workflow_progress_request__init
                      (Raftoral__GetWorkflowProgressRequest         *message);
-size_t raftoral__get_workflow_progress_request__get_packed_size
-                     (const Raftoral__GetWorkflowProgressRequest   *message);
-size_t raftoral__get_workflow_progress_request__pack
-                     (const Raftoral__GetWorkflowProgressRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_workflow_progress_request__pack_to_buffer
-                     (const Raftoral__GetWorkflowProgressRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetWorkflowProgressRequest *
        raftoral__get_workflow_progress_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_workflow_progress_request__free_unpacked
-                     (Raftoral__GetWorkflowProgressRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetWorkflowProgressResponse methods */
 void   raftoral__get_workflow_progress_response__init
                      (Raftoral__GetWorkflowProgressResponse         *message);
-size_t raftoral__get_workflow_progress_response__get_packed_size
-                     (const Raftoral__GetWorkflowProgressResponse   *message);
-size_t raftoral__get_workflow_progress_response__pack
-                     (const Raftoral__GetWorkflowProgressResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_workflow_progress_response__pack_to_buffer
-                     (const Raftoral__GetWorkflowProgressResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetWorkflowProgressResponse *
        raftoral__get_workflow_progress_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_workflow_progress_response__free_unpacked
-                     (Raftoral__GetWorkflowProgressResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__QueryWorkflowRequest methods */
 void   raftoral__query_workflow_request__init
                      (Raftoral__QueryWorkflowRequest         *message);
-size_t raftoral__query_workflow_request__get_packed_size
-                     (const Raftoral__QueryWorkflowRequest   *message);
-size_t raftoral__query_workflow_request__pack
-                     (const Raftoral__QueryWorkflowRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__query_workflow_request__pack_to_buffer
-                     (const Raftoral__QueryWorkflowRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__QueryWorkflowRequest *
        raftoral__query_workflow_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__query_workflow_request__free_unpacked
-                     (Raftoral__QueryWorkflowRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__QueryWorkflowResponse methods */
 void   raftoral__query_workflow_response__init
                      (Raftoral__QueryWorkflowResponse         *message);
-size_t raftoral__query_workflow_response__get_packed_size
-                     (const Raftoral__QueryWorkflowResponse   *message);
-size_t raftoral__query_workflow_response__pack
-                     (const Raftoral__QueryWorkflowResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__query_workflow_response__pack_to_buffer
-                     (const Raftoral__QueryWorkflowResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__QueryWorkflowResponse *
        raftoral__query_workflow_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__query_workflow_response__free_unpacked
-                     (Raftoral__QueryWorkflowResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__UpdateWorkflowRequest methods */
 void   raftoral__update_workflow_request__init
                      (Raftoral__UpdateWorkflowRequest         *message);
-size_t raftoral__update_workflow_request__get_packed_size
-                     (const Raftoral__UpdateWorkflowRequest   *message);
-size_t raftoral__update_workflow_request__pack
-                     (const Raftoral__UpdateWorkflowRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__update_workflow_request__pack_to_buffer
-                     (const Raftoral__UpdateWorkflowRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__UpdateWorkflowRequest *
        raftoral__update_workflow_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__update_workflow_request__free_unpacked
-                     (Raftoral__UpdateWorkflowRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__UpdateWorkflowResponse methods */
 void   raftoral__update_workflow_response__init
                      (Raftoral__UpdateWorkflowResponse         *message);
-size_t raftoral__update_workflow_response__get_packed_size
-                     (const Raftoral__UpdateWorkflowResponse   *message);
-size_t raftoral__update_workflow_response__pack
-                     (const Raftoral__UpdateWorkflowResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__update_workflow_response__pack_to_buffer
-                     (const Raftoral__UpdateWorkflowResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__UpdateWorkflowResponse *
        raftoral__update_workflow_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__update_workflow_response__free_unpacked
-                     (Raftoral__UpdateWorkflowResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PutRequest methods */
 void   raftoral__put_request__init
                      (Raftoral__PutRequest         *message);
-size_t raftoral__put_request__get_packed_size
-                     (const Raftoral__PutRequest   *message);
-size_t raftoral__put_request__pack
-                     (const Raftoral__PutRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__put_request__pack_to_buffer
-                     (const Raftoral__PutRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PutRequest *
        raftoral__put_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__put_request__free_unpacked
-                     (Raftoral__PutRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PutResponse methods */
 void   raftoral__put_response__init
                      (Raftoral__PutResponse         *message);
-size_t raftoral__put_response__get_packed_size
-                     (const Raftoral__PutResponse   *message);
-size_t raftoral__put_response__pack
-                     (const Raftoral__PutResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__put_response__pack_to_buffer
-                     (const Raftoral__PutResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PutResponse *
        raftoral__put_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__put_response__free_unpacked
-                     (Raftoral__PutResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetRequest methods */
 void   raftoral__get_request__init
                      (Raftoral__GetRequest         *message);
-size_t raftoral__get_request__get_packed_size
-                     (const Raftoral__GetRequest   *message);
-size_t raftoral__get_request__pack
-                     (const Raftoral__GetRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_request__pack_to_buffer
-                     (const Raftoral__GetRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetRequest *
        raftoral__get_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_request__free_unpacked
-                     (Raftoral__GetRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetResponse methods */
 void   raftoral__get_response__init
                      (Raftoral__GetResponse         *message);
-size_t raftoral__get_response__get_packed_size
-                     (const Raftoral__GetResponse   *message);
-size_t raftoral__get_response__pack
-                     (const Raftoral__GetResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_response__pack_to_buffer
-                     (const Raftoral__GetResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetResponse *
        raftoral__get_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_response__free_unpacked
-                     (Raftoral__GetResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CompareAndSwapRequest methods */
 void   raftoral__compare_and_swap_request__init
                      (Raftoral__CompareAndSwapRequest         *message);
-size_t raftoral__compare_and_swap_request__get_packed_size
-                     (const Raftoral__CompareAndSwapRequest   *message);
-size_t raftoral__compare_and_swap_request__pack
-                     (const Raftoral__CompareAndSwapRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__compare_and_swap_request__pack_to_buffer
-                     (const Raftoral__CompareAndSwapRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CompareAndSwapRequest *
        raftoral__compare_and_swap_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__compare_and_swap_request__free_unpacked
-                     (Raftoral__CompareAndSwapRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CompareAndSwapResponse methods */
 void   raftoral__compare_and_swap_response__init
                      (Raftoral__CompareAndSwapResponse         *message);
-size_t raftoral__compare_and_swap_response__get_packed_size
-                     (const Raftoral__CompareAndSwapResponse   *message);
-size_t raftoral__compare_and_swap_response__pack
-                     (const Raftoral__CompareAndSwapResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__compare_and_swap_response__pack_to_buffer
-                     (const Raftoral__CompareAndSwapResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CompareAndSwapResponse *
        raftoral__compare_and_swap_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__compare_and_swap_response__free_unpacked
-                     (Raftoral__CompareAndSwapResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DeleteRequest methods */
 void   raftoral__delete_request__init
                      (Raftoral__DeleteRequest         *message);
-size_t raftoral__delete_request__get_packed_size
-                     (const Raftoral__DeleteRequest   *message);
-size_t raftoral__delete_request__pack
-                     (const Raftoral__DeleteRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__delete_request__pack_to_buffer
-                     (const Raftoral__DeleteRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DeleteRequest *
        raftoral__delete_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__delete_request__free_unpacked
-                     (Raftoral__DeleteRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DeleteResponse methods */
 void   raftoral__delete_response__init
                      (Raftoral__DeleteResponse         *message);
-size_t raftoral__delete_response__get_packed_size
-                     (const Raftoral__DeleteResponse   *message);
-size_t raftoral__delete_response__pack
-                     (const Raftoral__DeleteResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__delete_response__pack_to_buffer
-                     (const Raftoral__DeleteResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DeleteResponse *
        raftoral__delete_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__delete_response__free_unpacked
-                     (Raftoral__DeleteResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DemandImageRequest methods */
 void   raftoral__demand_image_request__init
                      (Raftoral__DemandImageRequest         *message);
-size_t raftoral__demand_image_request__get_packed_size
-                     (const Raftoral__DemandImageRequest   *message);
-size_t raftoral__demand_image_request__pack
-                     (const Raftoral__DemandImageRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__demand_image_request__pack_to_buffer
-                     (const Raftoral__DemandImageRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DemandImageRequest *
        raftoral__demand_image_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__demand_image_request__free_unpacked
-                     (Raftoral__DemandImageRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DemandImageResponse methods */
 void   raftoral__demand_image_response__init
                      (Raftoral__DemandImageResponse         *message);
-size_t raftoral__demand_image_response__get_packed_size
-                     (const Raftoral__DemandImageResponse   *message);
-size_t raftoral__demand_image_response__pack
-                     (const Raftoral__DemandImageResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__demand_image_response__pack_to_buffer
-                     (const Raftoral__DemandImageResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DemandImageResponse *
        raftoral__demand_image_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__demand_image_response__free_unpacked
-                     (Raftoral__DemandImageResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StopClusterRequest methods */
 void   raftoral__stop_cluster_request__init
                      (Raftoral__StopClusterRequest         *message);
-size_t raftoral__stop_cluster_request__get_packed_size
-                     (const Raftoral__StopClusterRequest   *message);
-size_t raftoral__stop_cluster_request__pack
-                     (const Raftoral__StopClusterRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__stop_cluster_request__pack_to_buffer
-                     (const Raftoral__StopClusterRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StopClusterRequest *
        raftoral__stop_cluster_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__stop_cluster_request__free_unpacked
-                     (Raftoral__StopClusterRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StopClusterResponse methods */
 void   raftoral__stop_cluster_response__init
                      (Raftoral__StopClusterResponse         *message);
-size_t raftoral__stop_cluster_response__get_packed_size
-                     (const Raftoral__StopClusterResponse   *message);
-size_t raftoral__stop_cluster_response__pack
-                     (const Raftoral__StopClusterResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__stop_cluster_response__pack_to_buffer
-                     (const Raftoral__StopClusterResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StopClusterResponse *
        raftoral__stop_cluster_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__stop_cluster_response__free_unpacked
-                     (Raftoral__StopClusterResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__BeginVerifyRequest methods */
 void   raftoral__begin_verify_request__init
                      (Raftoral__BeginVerifyRequest         *message);
-size_t raftoral__begin_verify_request__get_packed_size
-                     (const Raftoral__BeginVerifyRequest   *message);
-size_t raftoral__begin_verify_request__pack
-                     (const Raftoral__BeginVerifyRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__begin_verify_request__pack_to_buffer
-                     (const Raftoral__BeginVerifyRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__BeginVerifyRequest *
        raftoral__begin_verify_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__begin_verify_request__free_unpacked
-                     (Raftoral__BeginVerifyRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__BeginVerifyResponse methods */
 void   raftoral__begin_verify_response__init
                      (Raftoral__BeginVerifyResponse         *message);
-size_t raftoral__begin_verify_response__get_packed_size
-                     (const Raftoral__BeginVerifyResponse   *message);
-size_t raftoral__begin_verify_response__pack
-                     (const Raftoral__BeginVerifyResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__begin_verify_response__pack_to_buffer
-                     (const Raftoral__BeginVerifyResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__BeginVerifyResponse *
        raftoral__begin_verify_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__begin_verify_response__free_unpacked
-                     (Raftoral__BeginVerifyResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetChecksumsRequest methods */
 void   raftoral__get_checksums_request__init
                      (Raftoral__GetChecksumsRequest         *message);
-size_t raftoral__get_checksums_request__get_packed_size
-                     (const Raftoral__GetChecksumsRequest   *message);
-size_t raftoral__get_checksums_request__pack
-                     (const Raftoral__GetChecksumsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_checksums_request__pack_to_buffer
-                     (const Raftoral__GetChecksumsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetChecksumsRequest *
        raftoral__get_checksums_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_checksums_request__free_unpacked
-                     (Raftoral__GetChecksumsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetChecksumsResponse methods */
 void   raftoral__get_checksums_response__init
                      (Raftoral__GetChecksumsResponse         *message);
-size_t raftoral__get_checksums_response__get_packed_size
-                     (const Raftoral__GetChecksumsResponse   *message);
-size_t raftoral__get_checksums_response__pack
-                     (const Raftoral__GetChecksumsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_checksums_response__pack_to_buffer
-                     (const Raftoral__GetChecksumsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetChecksumsResponse *
        raftoral__get_checksums_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_checksums_response__free_unpacked
-                     (Raftoral__GetChecksumsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RunChecksum methods */
 void   raftoral__run_checksum__init
                      (Raftoral__RunChecksum         *message);
-size_t raftoral__run_checksum__get_packed_size
-                     (const Raftoral__RunChecksum   *message);
-size_t raftoral__run_checksum__pack
-                     (const Raftoral__RunChecksum   *message,
-                      uint8_t             *out);
-size_t raftoral__run_checksum__pack_to_buffer
-                     (const Raftoral__RunChecksum   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RunChecksum *
        raftoral__run_checksum__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__run_checksum__free_unpacked
-                     (Raftoral__RunChecksum *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__TableChecksum methods */
 void   raftoral__table_checksum__init
                      (Raftoral__TableChecksum         *message);
-size_t raftoral__table_checksum__get_packed_size
-                     (const Raftoral__TableChecksum   *message);
-size_t raftoral__table_checksum__pack
-                     (const Raftoral__TableChecksum   *message,
-                      uint8_t             *out);
-size_t raftoral__table_checksum__pack_to_buffer
-                     (const Raftoral__TableChecksum   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TableChecksum *
        raftoral__table_checksum__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__table_checksum__free_unpacked
-                     (Raftoral__TableChecksum *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__JoinRequest methods */
 void   raftoral__join_request__init
                      (Raftoral__JoinRequest         *message);
-size_t raftoral__join_request__get_packed_size
-                     (const Raftoral__JoinRequest   *message);
-size_t raftoral__join_request__pack
-                     (const Raftoral__JoinRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__join_request__pack_to_buffer
-                     (const Raftoral__JoinRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__JoinRequest *
        raftoral__join_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__join_request__free_unpacked
-                     (Raftoral__JoinRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ClusterMember methods */
 void   raftoral__cluster_member__init
                      (Raftoral__ClusterMember         *message);
-size_t raftoral__cluster_member__get_packed_size
-                     (const Raftoral__ClusterMember   *message);
-size_t raftoral__cluster_member__pack
-                     (const Raftoral__ClusterMember   *message,
-                      uint8_t             *out);
-size_t raftoral__cluster_member__pack_to_buffer
-                     (const Raftoral__ClusterMember   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ClusterMember *
        raftoral__cluster_member__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__cluster_member__free_unpacked
-                     (Raftoral__ClusterMember *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__JoinResponse methods */
 void   raftoral__join_response__init
                      (Raftoral__JoinResponse         *message);
-size_t raftoral__join_response__get_packed_size
-                     (const Raftoral__JoinResponse   *message);
-size_t raftoral__join_response__pack
-                     (const Raftoral__JoinResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__join_response__pack_to_buffer
-                     (const Raftoral__JoinResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__JoinResponse *
        raftoral__join_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__join_response__free_unpacked
-                     (Raftoral__JoinResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ClusterStatusRequest methods */
 void   raftoral__cluster_status_request__init
                      (Raftoral__ClusterStatusRequest         *message);
-size_t raftoral__cluster_status_request__get_packed_size
-                     (const Raftoral__ClusterStatusRequest   *message);
-size_t raftoral__cluster_status_request__pack
-                     (const Raftoral__ClusterStatusRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__cluster_status_request__pack_to_buffer
-                     (const Raftoral__ClusterStatusRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ClusterStatusRequest *
        raftoral__cluster_status_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__cluster_status_request__free_unpacked
-                     (Raftoral__ClusterStatusRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GroupReplica methods */
 void   raftoral__group_replica__init
                      (Raftoral__GroupReplica         *message);
-size_t raftoral__group_replica__get_packed_size
-                     (const Raftoral__GroupReplica   *message);
-size_t raftoral__group_replica__pack
-                     (const Raftoral__GroupReplica   *message,
-                      uint8_t             *out);
-size_t raftoral__group_replica__pack_to_buffer
-                     (const Raftoral__GroupReplica   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GroupReplica *
        raftoral__group_replica__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__group_replica__free_unpacked
-                     (Raftoral__GroupReplica *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GroupStatus methods */
 void   raftoral__group_status__init
                      (Raftoral__GroupStatus         *message);
-size_t raftoral__group_status__get_packed_size
-                     (const Raftoral__GroupStatus   *message);
-size_t raftoral__group_status__pack
-                     (const Raftoral__GroupStatus   *message,
-                      uint8_t             *out);
-size_t raftoral__group_status__pack_to_buffer
-                     (const Raftoral__GroupStatus   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GroupStatus *
        raftoral__group_status__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__group_status__free_unpacked
-                     (Raftoral__GroupStatus *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ClusterStatusResponse methods */
 void   raftoral__cluster_status_response__init
                      (Raftoral__ClusterStatusResponse         *message);
-size_t raftoral__cluster_status_response__get_packed_size
-                     (const Raftoral__ClusterStatusResponse   *message);
-size_t raftoral__cluster_status_response__pack
-                     (const Raftoral__ClusterStatusResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__cluster_status_response__pack_to_buffer
-                     (const Raftoral__ClusterStatusResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ClusterStatusResponse *
        raftoral__cluster_status_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__cluster_status_response__free_unpacked
-                     (Raftoral__ClusterStatusResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RemoveRequest methods */
 void   raftoral__remove_request__init
                      (Raftoral__RemoveRequest         *message);
-size_t raftoral__remove_request__get_packed_size
-                     (const Raftoral__RemoveRequest   *message);
-size_t raftoral__remove_request__pack
-                     (const Raftoral__RemoveRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__remove_request__pack_to_buffer
-                     (const Raftoral__RemoveRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RemoveRequest *
        raftoral__remove_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__remove_request__free_unpacked
-                     (Raftoral__RemoveRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RemoveResponse methods */
 void   raftoral__remove_response__init
                      (Raftoral__RemoveResponse         *message);
-size_t raftoral__remove_response__get_packed_size
-                     (const Raftoral__RemoveResponse   *message);
-size_t raftoral__remove_response__pack
-                     (const Raftoral__RemoveResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__remove_response__pack_to_buffer
-                     (const Raftoral__RemoveResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RemoveResponse *
        raftoral__remove_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__remove_response__free_unpacked
-                     (Raftoral__RemoveResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__TransferLeaderRequest methods */
 void   raftoral__transfer_leader_request__init
                      (Raftoral__TransferLeaderRequest         *message);
-size_t raftoral__transfer_leader_request__get_packed_size
-                     (const Raftoral__TransferLeaderRequest   *message);
-size_t raftoral__transfer_leader_request__pack
-                     (const Raftoral__TransferLeaderRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__transfer_leader_request__pack_to_buffer
-                     (const Raftoral__TransferLeaderRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TransferLeaderRequest *
        raftoral__transfer_leader_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__transfer_leader_request__free_unpacked
-                     (Raftoral__TransferLeaderRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__TransferLeaderResponse methods */
 void   raftoral__transfer_leader_response__init
                      (Raftoral__TransferLeaderResponse         *message);
-size_t raftoral__transfer_leader_response__get_packed_size
-                     (const Raftoral__TransferLeaderResponse   *message);
-size_t raftoral__transfer_leader_response__pack
-                     (const Raftoral__TransferLeaderResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__transfer_leader_response__pack_to_buffer
-                     (const Raftoral__TransferLeaderResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TransferLeaderResponse *
        raftoral__transfer_leader_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__transfer_leader_response__free_unpacked
-                     (Raftoral__TransferLeaderResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__BeginBackupRequest methods */
 void   raftoral__begin_backup_request__init
                      (Raftoral__BeginBackupRequest         *message);
-size_t raftoral__begin_backup_request__get_packed_size
-                     (const Raftoral__BeginBackupRequest   *message);
-size_t raftoral__begin_backup_request__pack
-                     (const Raftoral__BeginBackupRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__begin_backup_request__pack_to_buffer
-                     (const Raftoral__BeginBackupRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__BeginBackupRequest *
        raftoral__begin_backup_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__begin_backup_request__free_unpacked
-                     (Raftoral__BeginBackupRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReadMembershipRequest methods */
 void   raftoral__read_membership_request__init
                      (Raftoral__ReadMembershipRequest         *message);
-size_t raftoral__read_membership_request__get_packed_size
-                     (const Raftoral__ReadMembershipRequest   *message);
-size_t raftoral__read_membership_request__pack
-                     (const Raftoral__ReadMembershipRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__read_membership_request__pack_to_buffer
-                     (const Raftoral__ReadMembershipRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReadMembershipRequest *
        raftoral__read_membership_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__read_membership_request__free_unpacked
-                     (Raftoral__ReadMembershipRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReadMembershipResponse methods */
 void   raftoral__read_membership_response__init
                      (Raftoral__ReadMembershipResponse         *message);
-size_t raftoral__read_membership_response__get_packed_size
-                     (const Raftoral__ReadMembershipResponse   *message);
-size_t raftoral__read_membership_response__pack
-                     (const Raftoral__ReadMembershipResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__read_membership_response__pack_to_buffer
-                     (const Raftoral__ReadMembershipResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReadMembershipResponse *
        raftoral__read_membership_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__read_membership_response__free_unpacked
-                     (Raftoral__ReadMembershipResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PlanBackupRequest methods */
 void   raftoral__plan_backup_request__init
                      (Raftoral__PlanBackupRequest         *message);
-size_t raftoral__plan_backup_request__get_packed_size
-                     (const Raftoral__PlanBackupRequest   *message);
-size_t raftoral__plan_backup_request__pack
-                     (const Raftoral__PlanBackupRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__plan_backup_request__pack_to_buffer
-                     (const Raftoral__PlanBackupRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PlanBackupRequest *
        raftoral__plan_backup_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__plan_backup_request__free_unpacked
-                     (Raftoral__PlanBackupRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PlanBackupResponse methods */
 void   raftoral__plan_backup_response__init
                      (Raftoral__PlanBackupResponse         *message);
-size_t raftoral__plan_backup_response__get_packed_size
-                     (const Raftoral__PlanBackupResponse   *message);
-size_t raftoral__plan_backup_response__pack
-                     (const Raftoral__PlanBackupResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__plan_backup_response__pack_to_buffer
-                     (const Raftoral__PlanBackupResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PlanBackupResponse *
        raftoral__plan_backup_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__plan_backup_response__free_unpacked
-                     (Raftoral__PlanBackupResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__BeginBackupResponse methods */
 void   raftoral__begin_backup_response__init
                      (Raftoral__BeginBackupResponse         *message);
-size_t raftoral__begin_backup_response__get_packed_size
-                     (const Raftoral__BeginBackupResponse   *message);
-size_t raftoral__begin_backup_response__pack
-                     (const Raftoral__BeginBackupResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__begin_backup_response__pack_to_buffer
-                     (const Raftoral__BeginBackupResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__BeginBackupResponse *
        raftoral__begin_backup_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__begin_backup_response__free_unpacked
-                     (Raftoral__BeginBackupResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetBackupProgressRequest methods */
 void   raftoral__get_backup_progress_request__init
                      (Raftoral__GetBackupProgressRequest         *message);
-size_t raftoral__get_backup_progress_request__get_packed_size
-                     (const Raftoral__GetBackupProgressRequest   *message);
-size_t raftoral__get_backup_progress_request__pack
-                     (const Raftoral__GetBackupProgressRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_backup_progress_request__pack_to_buffer
-                     (const Raftoral__GetBackupProgressRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetBackupProgressRequest *
        raftoral__get_backup_progress_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_backup_progress_request__free_unpacked
-                     (Raftoral__GetBackupProgressRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetBackupProgressResponse methods */
 void   raftoral__get_backup_progress_response__init
                      (Raftoral__GetBackupProgressResponse         *message);
-size_t raftoral__get_backup_progress_response__get_packed_size
-                     (const Raftoral__GetBackupProgressResponse   *message);
-size_t raftoral__get_backup_progress_response__pack
-                     (const Raftoral__GetBackupProgressResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_backup_progress_response__pack_to_buffer
-                     (const Raftoral__GetBackupProgressResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetBackupProgressResponse *
        raftoral__get_backup_progress_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_backup_progress_response__free_unpacked
-                     (Raftoral__GetBackupProgressResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReadBackupRequest methods */
 void   raftoral__read_backup_request__init
                      (Raftoral__ReadBackupRequest         *message);
-size_t raftoral__read_backup_request__get_packed_size
-                     (const Raftoral__ReadBackupRequest   *message);
-size_t raftoral__read_backup_request__pack
-                     (const Raftoral__ReadBackupRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__read_backup_request__pack_to_buffer
-                     (const Raftoral__ReadBackupRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReadBackupRequest *
        raftoral__read_backup_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__read_backup_request__free_unpacked
-                     (Raftoral__ReadBackupRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReadBackupResponse methods */
 void   raftoral__read_backup_response__init
                      (Raftoral__ReadBackupResponse         *message);
-size_t raftoral__read_backup_response__get_packed_size
-                     (const Raftoral__ReadBackupResponse   *message);
-size_t raftoral__read_backup_response__pack
-                     (const Raftoral__ReadBackupResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__read_backup_response__pack_to_buffer
-                     (const Raftoral__ReadBackupResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReadBackupResponse *
        raftoral__read_backup_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__read_backup_response__free_unpacked
-                     (Raftoral__ReadBackupResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__EndBackupRequest methods */
 void   raftoral__end_backup_request__init
                      (Raftoral__EndBackupRequest         *message);
-size_t raftoral__end_backup_request__get_packed_size
-                     (const Raftoral__EndBackupRequest   *message);
-size_t raftoral__end_backup_request__pack
-                     (const Raftoral__EndBackupRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__end_backup_request__pack_to_buffer
-                     (const Raftoral__EndBackupRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__EndBackupRequest *
        raftoral__end_backup_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__end_backup_request__free_unpacked
-                     (Raftoral__EndBackupRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__EndBackupResponse methods */
 void   raftoral__end_backup_response__init
                      (Raftoral__EndBackupResponse         *message);
-size_t raftoral__end_backup_response__get_packed_size
-                     (const Raftoral__EndBackupResponse   *message);
-size_t raftoral__end_backup_response__pack
-                     (const Raftoral__EndBackupResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__end_backup_response__pack_to_buffer
-                     (const Raftoral__EndBackupResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__EndBackupResponse *
        raftoral__end_backup_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__end_backup_response__free_unpacked
-                     (Raftoral__EndBackupResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReserveTurnsRequest methods */
 void   raftoral__reserve_turns_request__init
                      (Raftoral__ReserveTurnsRequest         *message);
-size_t raftoral__reserve_turns_request__get_packed_size
-                     (const Raftoral__ReserveTurnsRequest   *message);
-size_t raftoral__reserve_turns_request__pack
-                     (const Raftoral__ReserveTurnsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__reserve_turns_request__pack_to_buffer
-                     (const Raftoral__ReserveTurnsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReserveTurnsRequest *
        raftoral__reserve_turns_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__reserve_turns_request__free_unpacked
-                     (Raftoral__ReserveTurnsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__TurnWish methods */
 void   raftoral__turn_wish__init
                      (Raftoral__TurnWish         *message);
-size_t raftoral__turn_wish__get_packed_size
-                     (const Raftoral__TurnWish   *message);
-size_t raftoral__turn_wish__pack
-                     (const Raftoral__TurnWish   *message,
-                      uint8_t             *out);
-size_t raftoral__turn_wish__pack_to_buffer
-                     (const Raftoral__TurnWish   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TurnWish *
        raftoral__turn_wish__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__turn_wish__free_unpacked
-                     (Raftoral__TurnWish *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ReserveTurnsResponse methods */
 void   raftoral__reserve_turns_response__init
                      (Raftoral__ReserveTurnsResponse         *message);
-size_t raftoral__reserve_turns_response__get_packed_size
-                     (const Raftoral__ReserveTurnsResponse   *message);
-size_t raftoral__reserve_turns_response__pack
-                     (const Raftoral__ReserveTurnsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__reserve_turns_response__pack_to_buffer
-                     (const Raftoral__ReserveTurnsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ReserveTurnsResponse *
        raftoral__reserve_turns_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__reserve_turns_response__free_unpacked
-                     (Raftoral__ReserveTurnsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__RunNexusTaskRequest_Closure)

@@ -195,155 +195,67 @@ struct  Raftoral__SignOutResponse
 /* Raftoral__GetSignInRequest methods */
 void   raftoral__get_sign_in_request__init
                      (Raftoral__GetSignInRequest         *message);
-size_t raftoral__get_sign_in_request__get_packed_size
-                     (const Raftoral__GetSignInRequest   *message);
-size_t raftoral__get_sign_in_request__pack
-                     (const Raftoral__GetSignInRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_sign_in_request__pack_to_buffer
-                     (const Raftoral__GetSignInRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetSignInRequest *
        raftoral__get_sign_in_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_sign_in_request__free_unpacked
-                     (Raftoral__GetSignInRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetSignInResponse methods */
 void   raftoral__get_sign_in_response__init
                      (Raftoral__GetSignInResponse         *message);
-size_t raftoral__get_sign_in_response__get_packed_size
-                     (const Raftoral__GetSignInResponse   *message);
-size_t raftoral__get_sign_in_response__pack
-                     (const Raftoral__GetSignInResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_sign_in_response__pack_to_buffer
-                     (const Raftoral__GetSignInResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetSignInResponse *
        raftoral__get_sign_in_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_sign_in_response__free_unpacked
-                     (Raftoral__GetSignInResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__BeginSignInRequest methods */
 void   raftoral__begin_sign_in_request__init
                      (Raftoral__BeginSignInRequest         *message);
-size_t raftoral__begin_sign_in_request__get_packed_size
-                     (const Raftoral__BeginSignInRequest   *message);
-size_t raftoral__begin_sign_in_request__pack
-                     (const Raftoral__BeginSignInRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__begin_sign_in_request__pack_to_buffer
-                     (const Raftoral__BeginSignInRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__BeginSignInRequest *
        raftoral__begin_sign_in_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__begin_sign_in_request__free_unpacked
-                     (Raftoral__BeginSignInRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__BeginSignInResponse methods */
 void   raftoral__begin_sign_in_response__init
                      (Raftoral__BeginSignInResponse         *message);
-size_t raftoral__begin_sign_in_response__get_packed_size
-                     (const Raftoral__BeginSignInResponse   *message);
-size_t raftoral__begin_sign_in_response__pack
-                     (const Raftoral__BeginSignInResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__begin_sign_in_response__pack_to_buffer
-                     (const Raftoral__BeginSignInResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__BeginSignInResponse *
        raftoral__begin_sign_in_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__begin_sign_in_response__free_unpacked
-                     (Raftoral__BeginSignInResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FinishSignInRequest methods */
 void   raftoral__finish_sign_in_request__init
                      (Raftoral__FinishSignInRequest         *message);
-size_t raftoral__finish_sign_in_request__get_packed_size
-                     (const Raftoral__FinishSignInRequest   *message);
-size_t raftoral__finish_sign_in_request__pack
-                     (const Raftoral__FinishSignInRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__finish_sign_in_request__pack_to_buffer
-                     (const Raftoral__FinishSignInRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FinishSignInRequest *
        raftoral__finish_sign_in_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__finish_sign_in_request__free_unpacked
-                     (Raftoral__FinishSignInRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FinishSignInResponse methods */
 void   raftoral__finish_sign_in_response__init
                      (Raftoral__FinishSignInResponse         *message);
-size_t raftoral__finish_sign_in_response__get_packed_size
-                     (const Raftoral__FinishSignInResponse   *message);
-size_t raftoral__finish_sign_in_response__pack
-                     (const Raftoral__FinishSignInResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__finish_sign_in_response__pack_to_buffer
-                     (const Raftoral__FinishSignInResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FinishSignInResponse *
        raftoral__finish_sign_in_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__finish_sign_in_response__free_unpacked
-                     (Raftoral__FinishSignInResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SignOutRequest methods */
 void   raftoral__sign_out_request__init
                      (Raftoral__SignOutRequest         *message);
-size_t raftoral__sign_out_request__get_packed_size
-                     (const Raftoral__SignOutRequest   *message);
-size_t raftoral__sign_out_request__pack
-                     (const Raftoral__SignOutRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__sign_out_request__pack_to_buffer
-                     (const Raftoral__SignOutRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SignOutRequest *
        raftoral__sign_out_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__sign_out_request__free_unpacked
-                     (Raftoral__SignOutRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SignOutResponse methods */
 void   raftoral__sign_out_response__init
                      (Raftoral__SignOutResponse         *message);
-size_t raftoral__sign_out_response__get_packed_size
-                     (const Raftoral__SignOutResponse   *message);
-size_t raftoral__sign_out_response__pack
-                     (const Raftoral__SignOutResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__sign_out_response__pack_to_buffer
-                     (const Raftoral__SignOutResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SignOutResponse *
        raftoral__sign_out_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__sign_out_response__free_unpacked
-                     (Raftoral__SignOutResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__GetSignInRequest_Closure)

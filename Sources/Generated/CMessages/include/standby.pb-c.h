@@ -161,60 +161,27 @@ struct  Raftoral__DetachStandbyRequest
 /* Raftoral__DescribeStandbyRequest methods */
 void   raftoral__describe_standby_request__init
                      (Raftoral__DescribeStandbyRequest         *message);
-size_t raftoral__describe_standby_request__get_packed_size
-                     (const Raftoral__DescribeStandbyRequest   *message);
-size_t raftoral__describe_standby_request__pack
-                     (const Raftoral__DescribeStandbyRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__describe_standby_request__pack_to_buffer
-                     (const Raftoral__DescribeStandbyRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DescribeStandbyRequest *
        raftoral__describe_standby_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__describe_standby_request__free_unpacked
-                     (Raftoral__DescribeStandbyRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DescribeStandbyResponse methods */
 void   raftoral__describe_standby_response__init
                      (Raftoral__DescribeStandbyResponse         *message);
-size_t raftoral__describe_standby_response__get_packed_size
-                     (const Raftoral__DescribeStandbyResponse   *message);
-size_t raftoral__describe_standby_response__pack
-                     (const Raftoral__DescribeStandbyResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__describe_standby_response__pack_to_buffer
-                     (const Raftoral__DescribeStandbyResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DescribeStandbyResponse *
        raftoral__describe_standby_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__describe_standby_response__free_unpacked
-                     (Raftoral__DescribeStandbyResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__DetachStandbyRequest methods */
 void   raftoral__detach_standby_request__init
                      (Raftoral__DetachStandbyRequest         *message);
-size_t raftoral__detach_standby_request__get_packed_size
-                     (const Raftoral__DetachStandbyRequest   *message);
-size_t raftoral__detach_standby_request__pack
-                     (const Raftoral__DetachStandbyRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__detach_standby_request__pack_to_buffer
-                     (const Raftoral__DetachStandbyRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__DetachStandbyRequest *
        raftoral__detach_standby_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__detach_standby_request__free_unpacked
-                     (Raftoral__DetachStandbyRequest *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__DescribeStandbyRequest_Closure)

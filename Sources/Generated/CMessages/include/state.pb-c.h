@@ -444,307 +444,131 @@ struct  Raftoral__State__DirectoryRemoveGroup
 /* Raftoral__State__DirectoryCommand methods */
 void   raftoral__state__directory_command__init
                      (Raftoral__State__DirectoryCommand         *message);
-size_t raftoral__state__directory_command__get_packed_size
-                     (const Raftoral__State__DirectoryCommand   *message);
-size_t raftoral__state__directory_command__pack
-                     (const Raftoral__State__DirectoryCommand   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_command__pack_to_buffer
-                     (const Raftoral__State__DirectoryCommand   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectoryCommand *
        raftoral__state__directory_command__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_command__free_unpacked
-                     (Raftoral__State__DirectoryCommand *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__DirectoryAdd methods */
 void   raftoral__state__directory_add__init
                      (Raftoral__State__DirectoryAdd         *message);
-size_t raftoral__state__directory_add__get_packed_size
-                     (const Raftoral__State__DirectoryAdd   *message);
-size_t raftoral__state__directory_add__pack
-                     (const Raftoral__State__DirectoryAdd   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_add__pack_to_buffer
-                     (const Raftoral__State__DirectoryAdd   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectoryAdd *
        raftoral__state__directory_add__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_add__free_unpacked
-                     (Raftoral__State__DirectoryAdd *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__DirectoryRemove methods */
 void   raftoral__state__directory_remove__init
                      (Raftoral__State__DirectoryRemove         *message);
-size_t raftoral__state__directory_remove__get_packed_size
-                     (const Raftoral__State__DirectoryRemove   *message);
-size_t raftoral__state__directory_remove__pack
-                     (const Raftoral__State__DirectoryRemove   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_remove__pack_to_buffer
-                     (const Raftoral__State__DirectoryRemove   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectoryRemove *
        raftoral__state__directory_remove__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_remove__free_unpacked
-                     (Raftoral__State__DirectoryRemove *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__DirectorySetAddress methods */
 void   raftoral__state__directory_set_address__init
                      (Raftoral__State__DirectorySetAddress         *message);
-size_t raftoral__state__directory_set_address__get_packed_size
-                     (const Raftoral__State__DirectorySetAddress   *message);
-size_t raftoral__state__directory_set_address__pack
-                     (const Raftoral__State__DirectorySetAddress   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_set_address__pack_to_buffer
-                     (const Raftoral__State__DirectorySetAddress   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectorySetAddress *
        raftoral__state__directory_set_address__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_set_address__free_unpacked
-                     (Raftoral__State__DirectorySetAddress *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__DirectoryAddGroup methods */
 void   raftoral__state__directory_add_group__init
                      (Raftoral__State__DirectoryAddGroup         *message);
-size_t raftoral__state__directory_add_group__get_packed_size
-                     (const Raftoral__State__DirectoryAddGroup   *message);
-size_t raftoral__state__directory_add_group__pack
-                     (const Raftoral__State__DirectoryAddGroup   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_add_group__pack_to_buffer
-                     (const Raftoral__State__DirectoryAddGroup   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectoryAddGroup *
        raftoral__state__directory_add_group__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_add_group__free_unpacked
-                     (Raftoral__State__DirectoryAddGroup *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__DirectoryPlanSplit methods */
 void   raftoral__state__directory_plan_split__init
                      (Raftoral__State__DirectoryPlanSplit         *message);
-size_t raftoral__state__directory_plan_split__get_packed_size
-                     (const Raftoral__State__DirectoryPlanSplit   *message);
-size_t raftoral__state__directory_plan_split__pack
-                     (const Raftoral__State__DirectoryPlanSplit   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_plan_split__pack_to_buffer
-                     (const Raftoral__State__DirectoryPlanSplit   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectoryPlanSplit *
        raftoral__state__directory_plan_split__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_plan_split__free_unpacked
-                     (Raftoral__State__DirectoryPlanSplit *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__DirectoryDecideSplit methods */
 void   raftoral__state__directory_decide_split__init
                      (Raftoral__State__DirectoryDecideSplit         *message);
-size_t raftoral__state__directory_decide_split__get_packed_size
-                     (const Raftoral__State__DirectoryDecideSplit   *message);
-size_t raftoral__state__directory_decide_split__pack
-                     (const Raftoral__State__DirectoryDecideSplit   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_decide_split__pack_to_buffer
-                     (const Raftoral__State__DirectoryDecideSplit   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectoryDecideSplit *
        raftoral__state__directory_decide_split__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_decide_split__free_unpacked
-                     (Raftoral__State__DirectoryDecideSplit *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__DirectorySettleSplit methods */
 void   raftoral__state__directory_settle_split__init
                      (Raftoral__State__DirectorySettleSplit         *message);
-size_t raftoral__state__directory_settle_split__get_packed_size
-                     (const Raftoral__State__DirectorySettleSplit   *message);
-size_t raftoral__state__directory_settle_split__pack
-                     (const Raftoral__State__DirectorySettleSplit   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_settle_split__pack_to_buffer
-                     (const Raftoral__State__DirectorySettleSplit   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectorySettleSplit *
        raftoral__state__directory_settle_split__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_settle_split__free_unpacked
-                     (Raftoral__State__DirectorySettleSplit *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__DirectoryPublishNamespaces methods */
 void   raftoral__state__directory_publish_namespaces__init
                      (Raftoral__State__DirectoryPublishNamespaces         *message);
-size_t raftoral__state__directory_publish_namespaces__get_packed_size
-                     (const Raftoral__State__DirectoryPublishNamespaces   *message);
-size_t raftoral__state__directory_publish_namespaces__pack
-                     (const Raftoral__State__DirectoryPublishNamespaces   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_publish_namespaces__pack_to_buffer
-                     (const Raftoral__State__DirectoryPublishNamespaces   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectoryPublishNamespaces *
        raftoral__state__directory_publish_namespaces__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_publish_namespaces__free_unpacked
-                     (Raftoral__State__DirectoryPublishNamespaces *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__DirectoryRefoundGroup methods */
 void   raftoral__state__directory_refound_group__init
                      (Raftoral__State__DirectoryRefoundGroup         *message);
-size_t raftoral__state__directory_refound_group__get_packed_size
-                     (const Raftoral__State__DirectoryRefoundGroup   *message);
-size_t raftoral__state__directory_refound_group__pack
-                     (const Raftoral__State__DirectoryRefoundGroup   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_refound_group__pack_to_buffer
-                     (const Raftoral__State__DirectoryRefoundGroup   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectoryRefoundGroup *
        raftoral__state__directory_refound_group__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_refound_group__free_unpacked
-                     (Raftoral__State__DirectoryRefoundGroup *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__DirectoryAssignNode methods */
 void   raftoral__state__directory_assign_node__init
                      (Raftoral__State__DirectoryAssignNode         *message);
-size_t raftoral__state__directory_assign_node__get_packed_size
-                     (const Raftoral__State__DirectoryAssignNode   *message);
-size_t raftoral__state__directory_assign_node__pack
-                     (const Raftoral__State__DirectoryAssignNode   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_assign_node__pack_to_buffer
-                     (const Raftoral__State__DirectoryAssignNode   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectoryAssignNode *
        raftoral__state__directory_assign_node__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_assign_node__free_unpacked
-                     (Raftoral__State__DirectoryAssignNode *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__GroupRecord methods */
 void   raftoral__state__group_record__init
                      (Raftoral__State__GroupRecord         *message);
-size_t raftoral__state__group_record__get_packed_size
-                     (const Raftoral__State__GroupRecord   *message);
-size_t raftoral__state__group_record__pack
-                     (const Raftoral__State__GroupRecord   *message,
-                      uint8_t             *out);
-size_t raftoral__state__group_record__pack_to_buffer
-                     (const Raftoral__State__GroupRecord   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__GroupRecord *
        raftoral__state__group_record__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__group_record__free_unpacked
-                     (Raftoral__State__GroupRecord *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__NamespaceClaims methods */
 void   raftoral__state__namespace_claims__init
                      (Raftoral__State__NamespaceClaims         *message);
-size_t raftoral__state__namespace_claims__get_packed_size
-                     (const Raftoral__State__NamespaceClaims   *message);
-size_t raftoral__state__namespace_claims__pack
-                     (const Raftoral__State__NamespaceClaims   *message,
-                      uint8_t             *out);
-size_t raftoral__state__namespace_claims__pack_to_buffer
-                     (const Raftoral__State__NamespaceClaims   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__NamespaceClaims *
        raftoral__state__namespace_claims__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__namespace_claims__free_unpacked
-                     (Raftoral__State__NamespaceClaims *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__DirectoryMember methods */
 void   raftoral__state__directory_member__init
                      (Raftoral__State__DirectoryMember         *message);
-size_t raftoral__state__directory_member__get_packed_size
-                     (const Raftoral__State__DirectoryMember   *message);
-size_t raftoral__state__directory_member__pack
-                     (const Raftoral__State__DirectoryMember   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_member__pack_to_buffer
-                     (const Raftoral__State__DirectoryMember   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectoryMember *
        raftoral__state__directory_member__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_member__free_unpacked
-                     (Raftoral__State__DirectoryMember *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__DirectoryState methods */
 void   raftoral__state__directory_state__init
                      (Raftoral__State__DirectoryState         *message);
-size_t raftoral__state__directory_state__get_packed_size
-                     (const Raftoral__State__DirectoryState   *message);
-size_t raftoral__state__directory_state__pack
-                     (const Raftoral__State__DirectoryState   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_state__pack_to_buffer
-                     (const Raftoral__State__DirectoryState   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectoryState *
        raftoral__state__directory_state__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_state__free_unpacked
-                     (Raftoral__State__DirectoryState *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__State__DirectoryRemoveGroup methods */
 void   raftoral__state__directory_remove_group__init
                      (Raftoral__State__DirectoryRemoveGroup         *message);
-size_t raftoral__state__directory_remove_group__get_packed_size
-                     (const Raftoral__State__DirectoryRemoveGroup   *message);
-size_t raftoral__state__directory_remove_group__pack
-                     (const Raftoral__State__DirectoryRemoveGroup   *message,
-                      uint8_t             *out);
-size_t raftoral__state__directory_remove_group__pack_to_buffer
-                     (const Raftoral__State__DirectoryRemoveGroup   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__State__DirectoryRemoveGroup *
        raftoral__state__directory_remove_group__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__state__directory_remove_group__free_unpacked
-                     (Raftoral__State__DirectoryRemoveGroup *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__State__DirectoryCommand_Closure)

@@ -290,196 +290,86 @@ struct  Raftoral__StartBatchAnswerResponse
 /* Raftoral__FinishStepRequest methods */
 void   raftoral__finish_step_request__init
                      (Raftoral__FinishStepRequest         *message);
-size_t raftoral__finish_step_request__get_packed_size
-                     (const Raftoral__FinishStepRequest   *message);
-size_t raftoral__finish_step_request__pack
-                     (const Raftoral__FinishStepRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__finish_step_request__pack_to_buffer
-                     (const Raftoral__FinishStepRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FinishStepRequest *
        raftoral__finish_step_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__finish_step_request__free_unpacked
-                     (Raftoral__FinishStepRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__FinishStepResponse methods */
 void   raftoral__finish_step_response__init
                      (Raftoral__FinishStepResponse         *message);
-size_t raftoral__finish_step_response__get_packed_size
-                     (const Raftoral__FinishStepResponse   *message);
-size_t raftoral__finish_step_response__pack
-                     (const Raftoral__FinishStepResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__finish_step_response__pack_to_buffer
-                     (const Raftoral__FinishStepResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__FinishStepResponse *
        raftoral__finish_step_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__finish_step_response__free_unpacked
-                     (Raftoral__FinishStepResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetPausedStepsRequest methods */
 void   raftoral__get_paused_steps_request__init
                      (Raftoral__GetPausedStepsRequest         *message);
-size_t raftoral__get_paused_steps_request__get_packed_size
-                     (const Raftoral__GetPausedStepsRequest   *message);
-size_t raftoral__get_paused_steps_request__pack
-                     (const Raftoral__GetPausedStepsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_paused_steps_request__pack_to_buffer
-                     (const Raftoral__GetPausedStepsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetPausedStepsRequest *
        raftoral__get_paused_steps_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_paused_steps_request__free_unpacked
-                     (Raftoral__GetPausedStepsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetPausedStepsResponse methods */
 void   raftoral__get_paused_steps_response__init
                      (Raftoral__GetPausedStepsResponse         *message);
-size_t raftoral__get_paused_steps_response__get_packed_size
-                     (const Raftoral__GetPausedStepsResponse   *message);
-size_t raftoral__get_paused_steps_response__pack
-                     (const Raftoral__GetPausedStepsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_paused_steps_response__pack_to_buffer
-                     (const Raftoral__GetPausedStepsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetPausedStepsResponse *
        raftoral__get_paused_steps_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_paused_steps_response__free_unpacked
-                     (Raftoral__GetPausedStepsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__PausedStep methods */
 void   raftoral__paused_step__init
                      (Raftoral__PausedStep         *message);
-size_t raftoral__paused_step__get_packed_size
-                     (const Raftoral__PausedStep   *message);
-size_t raftoral__paused_step__pack
-                     (const Raftoral__PausedStep   *message,
-                      uint8_t             *out);
-size_t raftoral__paused_step__pack_to_buffer
-                     (const Raftoral__PausedStep   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__PausedStep *
        raftoral__paused_step__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__paused_step__free_unpacked
-                     (Raftoral__PausedStep *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__AnswerStepRequest methods */
 void   raftoral__answer_step_request__init
                      (Raftoral__AnswerStepRequest         *message);
-size_t raftoral__answer_step_request__get_packed_size
-                     (const Raftoral__AnswerStepRequest   *message);
-size_t raftoral__answer_step_request__pack
-                     (const Raftoral__AnswerStepRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__answer_step_request__pack_to_buffer
-                     (const Raftoral__AnswerStepRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__AnswerStepRequest *
        raftoral__answer_step_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__answer_step_request__free_unpacked
-                     (Raftoral__AnswerStepRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__AnswerStepResponse methods */
 void   raftoral__answer_step_response__init
                      (Raftoral__AnswerStepResponse         *message);
-size_t raftoral__answer_step_response__get_packed_size
-                     (const Raftoral__AnswerStepResponse   *message);
-size_t raftoral__answer_step_response__pack
-                     (const Raftoral__AnswerStepResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__answer_step_response__pack_to_buffer
-                     (const Raftoral__AnswerStepResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__AnswerStepResponse *
        raftoral__answer_step_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__answer_step_response__free_unpacked
-                     (Raftoral__AnswerStepResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StepResult__MetadataEntry methods */
 void   raftoral__step_result__metadata_entry__init
                      (Raftoral__StepResult__MetadataEntry         *message);
 /* Raftoral__StepResult methods */
 void   raftoral__step_result__init
                      (Raftoral__StepResult         *message);
-size_t raftoral__step_result__get_packed_size
-                     (const Raftoral__StepResult   *message);
-size_t raftoral__step_result__pack
-                     (const Raftoral__StepResult   *message,
-                      uint8_t             *out);
-size_t raftoral__step_result__pack_to_buffer
-                     (const Raftoral__StepResult   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StepResult *
        raftoral__step_result__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__step_result__free_unpacked
-                     (Raftoral__StepResult *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StartBatchAnswerRequest methods */
 void   raftoral__start_batch_answer_request__init
                      (Raftoral__StartBatchAnswerRequest         *message);
-size_t raftoral__start_batch_answer_request__get_packed_size
-                     (const Raftoral__StartBatchAnswerRequest   *message);
-size_t raftoral__start_batch_answer_request__pack
-                     (const Raftoral__StartBatchAnswerRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__start_batch_answer_request__pack_to_buffer
-                     (const Raftoral__StartBatchAnswerRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StartBatchAnswerRequest *
        raftoral__start_batch_answer_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__start_batch_answer_request__free_unpacked
-                     (Raftoral__StartBatchAnswerRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StartBatchAnswerResponse methods */
 void   raftoral__start_batch_answer_response__init
                      (Raftoral__StartBatchAnswerResponse         *message);
-size_t raftoral__start_batch_answer_response__get_packed_size
-                     (const Raftoral__StartBatchAnswerResponse   *message);
-size_t raftoral__start_batch_answer_response__pack
-                     (const Raftoral__StartBatchAnswerResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__start_batch_answer_response__pack_to_buffer
-                     (const Raftoral__StartBatchAnswerResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StartBatchAnswerResponse *
        raftoral__start_batch_answer_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__start_batch_answer_response__free_unpacked
-                     (Raftoral__StartBatchAnswerResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__FinishStepRequest_Closure)

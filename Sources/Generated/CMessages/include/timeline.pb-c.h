@@ -238,98 +238,43 @@ struct  Raftoral__MapItem
 /* Raftoral__GetTimelineRequest methods */
 void   raftoral__get_timeline_request__init
                      (Raftoral__GetTimelineRequest         *message);
-size_t raftoral__get_timeline_request__get_packed_size
-                     (const Raftoral__GetTimelineRequest   *message);
-size_t raftoral__get_timeline_request__pack
-                     (const Raftoral__GetTimelineRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_timeline_request__pack_to_buffer
-                     (const Raftoral__GetTimelineRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetTimelineRequest *
        raftoral__get_timeline_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_timeline_request__free_unpacked
-                     (Raftoral__GetTimelineRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetTimelineResponse methods */
 void   raftoral__get_timeline_response__init
                      (Raftoral__GetTimelineResponse         *message);
-size_t raftoral__get_timeline_response__get_packed_size
-                     (const Raftoral__GetTimelineResponse   *message);
-size_t raftoral__get_timeline_response__pack
-                     (const Raftoral__GetTimelineResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_timeline_response__pack_to_buffer
-                     (const Raftoral__GetTimelineResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetTimelineResponse *
        raftoral__get_timeline_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_timeline_response__free_unpacked
-                     (Raftoral__GetTimelineResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__TimelineEntry methods */
 void   raftoral__timeline_entry__init
                      (Raftoral__TimelineEntry         *message);
-size_t raftoral__timeline_entry__get_packed_size
-                     (const Raftoral__TimelineEntry   *message);
-size_t raftoral__timeline_entry__pack
-                     (const Raftoral__TimelineEntry   *message,
-                      uint8_t             *out);
-size_t raftoral__timeline_entry__pack_to_buffer
-                     (const Raftoral__TimelineEntry   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TimelineEntry *
        raftoral__timeline_entry__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__timeline_entry__free_unpacked
-                     (Raftoral__TimelineEntry *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MapProgress methods */
 void   raftoral__map_progress__init
                      (Raftoral__MapProgress         *message);
-size_t raftoral__map_progress__get_packed_size
-                     (const Raftoral__MapProgress   *message);
-size_t raftoral__map_progress__pack
-                     (const Raftoral__MapProgress   *message,
-                      uint8_t             *out);
-size_t raftoral__map_progress__pack_to_buffer
-                     (const Raftoral__MapProgress   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MapProgress *
        raftoral__map_progress__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__map_progress__free_unpacked
-                     (Raftoral__MapProgress *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MapItem methods */
 void   raftoral__map_item__init
                      (Raftoral__MapItem         *message);
-size_t raftoral__map_item__get_packed_size
-                     (const Raftoral__MapItem   *message);
-size_t raftoral__map_item__pack
-                     (const Raftoral__MapItem   *message,
-                      uint8_t             *out);
-size_t raftoral__map_item__pack_to_buffer
-                     (const Raftoral__MapItem   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MapItem *
        raftoral__map_item__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__map_item__free_unpacked
-                     (Raftoral__MapItem *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__GetTimelineRequest_Closure)

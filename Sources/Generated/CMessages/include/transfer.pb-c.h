@@ -850,592 +850,251 @@ struct  Raftoral__ImportSettingResponse
 /* Raftoral__TransferredRun methods */
 void   raftoral__transferred_run__init
                      (Raftoral__TransferredRun         *message);
-size_t raftoral__transferred_run__get_packed_size
-                     (const Raftoral__TransferredRun   *message);
-size_t raftoral__transferred_run__pack
-                     (const Raftoral__TransferredRun   *message,
-                      uint8_t             *out);
-size_t raftoral__transferred_run__pack_to_buffer
-                     (const Raftoral__TransferredRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TransferredRun *
        raftoral__transferred_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__transferred_run__free_unpacked
-                     (Raftoral__TransferredRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__UnrecordedState methods */
 void   raftoral__unrecorded_state__init
                      (Raftoral__UnrecordedState         *message);
-size_t raftoral__unrecorded_state__get_packed_size
-                     (const Raftoral__UnrecordedState   *message);
-size_t raftoral__unrecorded_state__pack
-                     (const Raftoral__UnrecordedState   *message,
-                      uint8_t             *out);
-size_t raftoral__unrecorded_state__pack_to_buffer
-                     (const Raftoral__UnrecordedState   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__UnrecordedState *
        raftoral__unrecorded_state__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__unrecorded_state__free_unpacked
-                     (Raftoral__UnrecordedState *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__HistoryBlob methods */
 void   raftoral__history_blob__init
                      (Raftoral__HistoryBlob         *message);
-size_t raftoral__history_blob__get_packed_size
-                     (const Raftoral__HistoryBlob   *message);
-size_t raftoral__history_blob__pack
-                     (const Raftoral__HistoryBlob   *message,
-                      uint8_t             *out);
-size_t raftoral__history_blob__pack_to_buffer
-                     (const Raftoral__HistoryBlob   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__HistoryBlob *
        raftoral__history_blob__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__history_blob__free_unpacked
-                     (Raftoral__HistoryBlob *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__StepOrigin methods */
 void   raftoral__step_origin__init
                      (Raftoral__StepOrigin         *message);
-size_t raftoral__step_origin__get_packed_size
-                     (const Raftoral__StepOrigin   *message);
-size_t raftoral__step_origin__pack
-                     (const Raftoral__StepOrigin   *message,
-                      uint8_t             *out);
-size_t raftoral__step_origin__pack_to_buffer
-                     (const Raftoral__StepOrigin   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__StepOrigin *
        raftoral__step_origin__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__step_origin__free_unpacked
-                     (Raftoral__StepOrigin *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ActivityMarks methods */
 void   raftoral__activity_marks__init
                      (Raftoral__ActivityMarks         *message);
-size_t raftoral__activity_marks__get_packed_size
-                     (const Raftoral__ActivityMarks   *message);
-size_t raftoral__activity_marks__pack
-                     (const Raftoral__ActivityMarks   *message,
-                      uint8_t             *out);
-size_t raftoral__activity_marks__pack_to_buffer
-                     (const Raftoral__ActivityMarks   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ActivityMarks *
        raftoral__activity_marks__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__activity_marks__free_unpacked
-                     (Raftoral__ActivityMarks *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__RecentUpdate methods */
 void   raftoral__recent_update__init
                      (Raftoral__RecentUpdate         *message);
-size_t raftoral__recent_update__get_packed_size
-                     (const Raftoral__RecentUpdate   *message);
-size_t raftoral__recent_update__pack
-                     (const Raftoral__RecentUpdate   *message,
-                      uint8_t             *out);
-size_t raftoral__recent_update__pack_to_buffer
-                     (const Raftoral__RecentUpdate   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__RecentUpdate *
        raftoral__recent_update__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__recent_update__free_unpacked
-                     (Raftoral__RecentUpdate *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__TransferredObject methods */
 void   raftoral__transferred_object__init
                      (Raftoral__TransferredObject         *message);
-size_t raftoral__transferred_object__get_packed_size
-                     (const Raftoral__TransferredObject   *message);
-size_t raftoral__transferred_object__pack
-                     (const Raftoral__TransferredObject   *message,
-                      uint8_t             *out);
-size_t raftoral__transferred_object__pack_to_buffer
-                     (const Raftoral__TransferredObject   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__TransferredObject *
        raftoral__transferred_object__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__transferred_object__free_unpacked
-                     (Raftoral__TransferredObject *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ImportRecord methods */
 void   raftoral__import_record__init
                      (Raftoral__ImportRecord         *message);
-size_t raftoral__import_record__get_packed_size
-                     (const Raftoral__ImportRecord   *message);
-size_t raftoral__import_record__pack
-                     (const Raftoral__ImportRecord   *message,
-                      uint8_t             *out);
-size_t raftoral__import_record__pack_to_buffer
-                     (const Raftoral__ImportRecord   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ImportRecord *
        raftoral__import_record__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__import_record__free_unpacked
-                     (Raftoral__ImportRecord *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__NamespaceGate methods */
 void   raftoral__namespace_gate__init
                      (Raftoral__NamespaceGate         *message);
-size_t raftoral__namespace_gate__get_packed_size
-                     (const Raftoral__NamespaceGate   *message);
-size_t raftoral__namespace_gate__pack
-                     (const Raftoral__NamespaceGate   *message,
-                      uint8_t             *out);
-size_t raftoral__namespace_gate__pack_to_buffer
-                     (const Raftoral__NamespaceGate   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__NamespaceGate *
        raftoral__namespace_gate__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__namespace_gate__free_unpacked
-                     (Raftoral__NamespaceGate *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ClosedClass methods */
 void   raftoral__closed_class__init
                      (Raftoral__ClosedClass         *message);
-size_t raftoral__closed_class__get_packed_size
-                     (const Raftoral__ClosedClass   *message);
-size_t raftoral__closed_class__pack
-                     (const Raftoral__ClosedClass   *message,
-                      uint8_t             *out);
-size_t raftoral__closed_class__pack_to_buffer
-                     (const Raftoral__ClosedClass   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ClosedClass *
        raftoral__closed_class__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__closed_class__free_unpacked
-                     (Raftoral__ClosedClass *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__SetGateRequest methods */
 void   raftoral__set_gate_request__init
                      (Raftoral__SetGateRequest         *message);
-size_t raftoral__set_gate_request__get_packed_size
-                     (const Raftoral__SetGateRequest   *message);
-size_t raftoral__set_gate_request__pack
-                     (const Raftoral__SetGateRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__set_gate_request__pack_to_buffer
-                     (const Raftoral__SetGateRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__SetGateRequest *
        raftoral__set_gate_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__set_gate_request__free_unpacked
-                     (Raftoral__SetGateRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ImportNote methods */
 void   raftoral__import_note__init
                      (Raftoral__ImportNote         *message);
-size_t raftoral__import_note__get_packed_size
-                     (const Raftoral__ImportNote   *message);
-size_t raftoral__import_note__pack
-                     (const Raftoral__ImportNote   *message,
-                      uint8_t             *out);
-size_t raftoral__import_note__pack_to_buffer
-                     (const Raftoral__ImportNote   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ImportNote *
        raftoral__import_note__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__import_note__free_unpacked
-                     (Raftoral__ImportNote *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__BeginImportRequest methods */
 void   raftoral__begin_import_request__init
                      (Raftoral__BeginImportRequest         *message);
-size_t raftoral__begin_import_request__get_packed_size
-                     (const Raftoral__BeginImportRequest   *message);
-size_t raftoral__begin_import_request__pack
-                     (const Raftoral__BeginImportRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__begin_import_request__pack_to_buffer
-                     (const Raftoral__BeginImportRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__BeginImportRequest *
        raftoral__begin_import_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__begin_import_request__free_unpacked
-                     (Raftoral__BeginImportRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetImportRequest methods */
 void   raftoral__get_import_request__init
                      (Raftoral__GetImportRequest         *message);
-size_t raftoral__get_import_request__get_packed_size
-                     (const Raftoral__GetImportRequest   *message);
-size_t raftoral__get_import_request__pack
-                     (const Raftoral__GetImportRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_import_request__pack_to_buffer
-                     (const Raftoral__GetImportRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetImportRequest *
        raftoral__get_import_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_import_request__free_unpacked
-                     (Raftoral__GetImportRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__UpdateImportRequest methods */
 void   raftoral__update_import_request__init
                      (Raftoral__UpdateImportRequest         *message);
-size_t raftoral__update_import_request__get_packed_size
-                     (const Raftoral__UpdateImportRequest   *message);
-size_t raftoral__update_import_request__pack
-                     (const Raftoral__UpdateImportRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__update_import_request__pack_to_buffer
-                     (const Raftoral__UpdateImportRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__UpdateImportRequest *
        raftoral__update_import_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__update_import_request__free_unpacked
-                     (Raftoral__UpdateImportRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ImportRunsRequest methods */
 void   raftoral__import_runs_request__init
                      (Raftoral__ImportRunsRequest         *message);
-size_t raftoral__import_runs_request__get_packed_size
-                     (const Raftoral__ImportRunsRequest   *message);
-size_t raftoral__import_runs_request__pack
-                     (const Raftoral__ImportRunsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__import_runs_request__pack_to_buffer
-                     (const Raftoral__ImportRunsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ImportRunsRequest *
        raftoral__import_runs_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__import_runs_request__free_unpacked
-                     (Raftoral__ImportRunsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CheckRunsRequest methods */
 void   raftoral__check_runs_request__init
                      (Raftoral__CheckRunsRequest         *message);
-size_t raftoral__check_runs_request__get_packed_size
-                     (const Raftoral__CheckRunsRequest   *message);
-size_t raftoral__check_runs_request__pack
-                     (const Raftoral__CheckRunsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__check_runs_request__pack_to_buffer
-                     (const Raftoral__CheckRunsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CheckRunsRequest *
        raftoral__check_runs_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__check_runs_request__free_unpacked
-                     (Raftoral__CheckRunsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__UploadRunRequest methods */
 void   raftoral__upload_run_request__init
                      (Raftoral__UploadRunRequest         *message);
-size_t raftoral__upload_run_request__get_packed_size
-                     (const Raftoral__UploadRunRequest   *message);
-size_t raftoral__upload_run_request__pack
-                     (const Raftoral__UploadRunRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__upload_run_request__pack_to_buffer
-                     (const Raftoral__UploadRunRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__UploadRunRequest *
        raftoral__upload_run_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__upload_run_request__free_unpacked
-                     (Raftoral__UploadRunRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__UploadRunResponse methods */
 void   raftoral__upload_run_response__init
                      (Raftoral__UploadRunResponse         *message);
-size_t raftoral__upload_run_response__get_packed_size
-                     (const Raftoral__UploadRunResponse   *message);
-size_t raftoral__upload_run_response__pack
-                     (const Raftoral__UploadRunResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__upload_run_response__pack_to_buffer
-                     (const Raftoral__UploadRunResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__UploadRunResponse *
        raftoral__upload_run_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__upload_run_response__free_unpacked
-                     (Raftoral__UploadRunResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ImportRunsResponse methods */
 void   raftoral__import_runs_response__init
                      (Raftoral__ImportRunsResponse         *message);
-size_t raftoral__import_runs_response__get_packed_size
-                     (const Raftoral__ImportRunsResponse   *message);
-size_t raftoral__import_runs_response__pack
-                     (const Raftoral__ImportRunsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__import_runs_response__pack_to_buffer
-                     (const Raftoral__ImportRunsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ImportRunsResponse *
        raftoral__import_runs_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__import_runs_response__free_unpacked
-                     (Raftoral__ImportRunsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ImportResult methods */
 void   raftoral__import_result__init
                      (Raftoral__ImportResult         *message);
-size_t raftoral__import_result__get_packed_size
-                     (const Raftoral__ImportResult   *message);
-size_t raftoral__import_result__pack
-                     (const Raftoral__ImportResult   *message,
-                      uint8_t             *out);
-size_t raftoral__import_result__pack_to_buffer
-                     (const Raftoral__ImportResult   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ImportResult *
        raftoral__import_result__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__import_result__free_unpacked
-                     (Raftoral__ImportResult *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__HeldRun methods */
 void   raftoral__held_run__init
                      (Raftoral__HeldRun         *message);
-size_t raftoral__held_run__get_packed_size
-                     (const Raftoral__HeldRun   *message);
-size_t raftoral__held_run__pack
-                     (const Raftoral__HeldRun   *message,
-                      uint8_t             *out);
-size_t raftoral__held_run__pack_to_buffer
-                     (const Raftoral__HeldRun   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__HeldRun *
        raftoral__held_run__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__held_run__free_unpacked
-                     (Raftoral__HeldRun *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__MarkRunsRequest methods */
 void   raftoral__mark_runs_request__init
                      (Raftoral__MarkRunsRequest         *message);
-size_t raftoral__mark_runs_request__get_packed_size
-                     (const Raftoral__MarkRunsRequest   *message);
-size_t raftoral__mark_runs_request__pack
-                     (const Raftoral__MarkRunsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__mark_runs_request__pack_to_buffer
-                     (const Raftoral__MarkRunsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__MarkRunsRequest *
        raftoral__mark_runs_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__mark_runs_request__free_unpacked
-                     (Raftoral__MarkRunsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ResolveHeldRunsRequest methods */
 void   raftoral__resolve_held_runs_request__init
                      (Raftoral__ResolveHeldRunsRequest         *message);
-size_t raftoral__resolve_held_runs_request__get_packed_size
-                     (const Raftoral__ResolveHeldRunsRequest   *message);
-size_t raftoral__resolve_held_runs_request__pack
-                     (const Raftoral__ResolveHeldRunsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__resolve_held_runs_request__pack_to_buffer
-                     (const Raftoral__ResolveHeldRunsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ResolveHeldRunsRequest *
        raftoral__resolve_held_runs_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__resolve_held_runs_request__free_unpacked
-                     (Raftoral__ResolveHeldRunsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListHeldRunsRequest methods */
 void   raftoral__list_held_runs_request__init
                      (Raftoral__ListHeldRunsRequest         *message);
-size_t raftoral__list_held_runs_request__get_packed_size
-                     (const Raftoral__ListHeldRunsRequest   *message);
-size_t raftoral__list_held_runs_request__pack
-                     (const Raftoral__ListHeldRunsRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__list_held_runs_request__pack_to_buffer
-                     (const Raftoral__ListHeldRunsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListHeldRunsRequest *
        raftoral__list_held_runs_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_held_runs_request__free_unpacked
-                     (Raftoral__ListHeldRunsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListHeldRunsResponse methods */
 void   raftoral__list_held_runs_response__init
                      (Raftoral__ListHeldRunsResponse         *message);
-size_t raftoral__list_held_runs_response__get_packed_size
-                     (const Raftoral__ListHeldRunsResponse   *message);
-size_t raftoral__list_held_runs_response__pack
-                     (const Raftoral__ListHeldRunsResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__list_held_runs_response__pack_to_buffer
-                     (const Raftoral__ListHeldRunsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListHeldRunsResponse *
        raftoral__list_held_runs_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__list_held_runs_response__free_unpacked
-                     (Raftoral__ListHeldRunsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CheckScheduleRequest methods */
 void   raftoral__check_schedule_request__init
                      (Raftoral__CheckScheduleRequest         *message);
-size_t raftoral__check_schedule_request__get_packed_size
-                     (const Raftoral__CheckScheduleRequest   *message);
-size_t raftoral__check_schedule_request__pack
-                     (const Raftoral__CheckScheduleRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__check_schedule_request__pack_to_buffer
-                     (const Raftoral__CheckScheduleRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CheckScheduleRequest *
        raftoral__check_schedule_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__check_schedule_request__free_unpacked
-                     (Raftoral__CheckScheduleRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__CheckScheduleResponse methods */
 void   raftoral__check_schedule_response__init
                      (Raftoral__CheckScheduleResponse         *message);
-size_t raftoral__check_schedule_response__get_packed_size
-                     (const Raftoral__CheckScheduleResponse   *message);
-size_t raftoral__check_schedule_response__pack
-                     (const Raftoral__CheckScheduleResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__check_schedule_response__pack_to_buffer
-                     (const Raftoral__CheckScheduleResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__CheckScheduleResponse *
        raftoral__check_schedule_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__check_schedule_response__free_unpacked
-                     (Raftoral__CheckScheduleResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ImportScheduleRequest methods */
 void   raftoral__import_schedule_request__init
                      (Raftoral__ImportScheduleRequest         *message);
-size_t raftoral__import_schedule_request__get_packed_size
-                     (const Raftoral__ImportScheduleRequest   *message);
-size_t raftoral__import_schedule_request__pack
-                     (const Raftoral__ImportScheduleRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__import_schedule_request__pack_to_buffer
-                     (const Raftoral__ImportScheduleRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ImportScheduleRequest *
        raftoral__import_schedule_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__import_schedule_request__free_unpacked
-                     (Raftoral__ImportScheduleRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ImportVersionQueueRequest methods */
 void   raftoral__import_version_queue_request__init
                      (Raftoral__ImportVersionQueueRequest         *message);
-size_t raftoral__import_version_queue_request__get_packed_size
-                     (const Raftoral__ImportVersionQueueRequest   *message);
-size_t raftoral__import_version_queue_request__pack
-                     (const Raftoral__ImportVersionQueueRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__import_version_queue_request__pack_to_buffer
-                     (const Raftoral__ImportVersionQueueRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ImportVersionQueueRequest *
        raftoral__import_version_queue_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__import_version_queue_request__free_unpacked
-                     (Raftoral__ImportVersionQueueRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ImportSettingResponse methods */
 void   raftoral__import_setting_response__init
                      (Raftoral__ImportSettingResponse         *message);
-size_t raftoral__import_setting_response__get_packed_size
-                     (const Raftoral__ImportSettingResponse   *message);
-size_t raftoral__import_setting_response__pack
-                     (const Raftoral__ImportSettingResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__import_setting_response__pack_to_buffer
-                     (const Raftoral__ImportSettingResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ImportSettingResponse *
        raftoral__import_setting_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__import_setting_response__free_unpacked
-                     (Raftoral__ImportSettingResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__TransferredRun_Closure)

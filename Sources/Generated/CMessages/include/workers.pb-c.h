@@ -180,117 +180,51 @@ struct  Raftoral__WorkerSlots
 /* Raftoral__WorkerHeartbeatExtension methods */
 void   raftoral__worker_heartbeat_extension__init
                      (Raftoral__WorkerHeartbeatExtension         *message);
-size_t raftoral__worker_heartbeat_extension__get_packed_size
-                     (const Raftoral__WorkerHeartbeatExtension   *message);
-size_t raftoral__worker_heartbeat_extension__pack
-                     (const Raftoral__WorkerHeartbeatExtension   *message,
-                      uint8_t             *out);
-size_t raftoral__worker_heartbeat_extension__pack_to_buffer
-                     (const Raftoral__WorkerHeartbeatExtension   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__WorkerHeartbeatExtension *
        raftoral__worker_heartbeat_extension__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__worker_heartbeat_extension__free_unpacked
-                     (Raftoral__WorkerHeartbeatExtension *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__WorkerApp methods */
 void   raftoral__worker_app__init
                      (Raftoral__WorkerApp         *message);
-size_t raftoral__worker_app__get_packed_size
-                     (const Raftoral__WorkerApp   *message);
-size_t raftoral__worker_app__pack
-                     (const Raftoral__WorkerApp   *message,
-                      uint8_t             *out);
-size_t raftoral__worker_app__pack_to_buffer
-                     (const Raftoral__WorkerApp   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__WorkerApp *
        raftoral__worker_app__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__worker_app__free_unpacked
-                     (Raftoral__WorkerApp *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetWorkersRequest methods */
 void   raftoral__get_workers_request__init
                      (Raftoral__GetWorkersRequest         *message);
-size_t raftoral__get_workers_request__get_packed_size
-                     (const Raftoral__GetWorkersRequest   *message);
-size_t raftoral__get_workers_request__pack
-                     (const Raftoral__GetWorkersRequest   *message,
-                      uint8_t             *out);
-size_t raftoral__get_workers_request__pack_to_buffer
-                     (const Raftoral__GetWorkersRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetWorkersRequest *
        raftoral__get_workers_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_workers_request__free_unpacked
-                     (Raftoral__GetWorkersRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__GetWorkersResponse methods */
 void   raftoral__get_workers_response__init
                      (Raftoral__GetWorkersResponse         *message);
-size_t raftoral__get_workers_response__get_packed_size
-                     (const Raftoral__GetWorkersResponse   *message);
-size_t raftoral__get_workers_response__pack
-                     (const Raftoral__GetWorkersResponse   *message,
-                      uint8_t             *out);
-size_t raftoral__get_workers_response__pack_to_buffer
-                     (const Raftoral__GetWorkersResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__GetWorkersResponse *
        raftoral__get_workers_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__get_workers_response__free_unpacked
-                     (Raftoral__GetWorkersResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__ListedWorker methods */
 void   raftoral__listed_worker__init
                      (Raftoral__ListedWorker         *message);
-size_t raftoral__listed_worker__get_packed_size
-                     (const Raftoral__ListedWorker   *message);
-size_t raftoral__listed_worker__pack
-                     (const Raftoral__ListedWorker   *message,
-                      uint8_t             *out);
-size_t raftoral__listed_worker__pack_to_buffer
-                     (const Raftoral__ListedWorker   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__ListedWorker *
        raftoral__listed_worker__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__listed_worker__free_unpacked
-                     (Raftoral__ListedWorker *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__WorkerSlots methods */
 void   raftoral__worker_slots__init
                      (Raftoral__WorkerSlots         *message);
-size_t raftoral__worker_slots__get_packed_size
-                     (const Raftoral__WorkerSlots   *message);
-size_t raftoral__worker_slots__pack
-                     (const Raftoral__WorkerSlots   *message,
-                      uint8_t             *out);
-size_t raftoral__worker_slots__pack_to_buffer
-                     (const Raftoral__WorkerSlots   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__WorkerSlots *
        raftoral__worker_slots__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__worker_slots__free_unpacked
-                     (Raftoral__WorkerSlots *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__WorkerHeartbeatExtension_Closure)

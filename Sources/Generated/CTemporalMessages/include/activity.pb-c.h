@@ -189,79 +189,35 @@ struct  Temporal__Api__Activity__V1__CallbackInfo
 /* Temporal__Api__Activity__V1__ActivityOptions methods */
 void   temporal__api__activity__v1__activity_options__init
                      (Temporal__Api__Activity__V1__ActivityOptions         *message);
-size_t temporal__api__activity__v1__activity_options__get_packed_size
-                     (const Temporal__Api__Activity__V1__ActivityOptions   *message);
-size_t temporal__api__activity__v1__activity_options__pack
-                     (const Temporal__Api__Activity__V1__ActivityOptions   *message,
-                      uint8_t             *out);
-size_t temporal__api__activity__v1__activity_options__pack_to_buffer
-                     (const Temporal__Api__Activity__V1__ActivityOptions   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Activity__V1__ActivityOptions *
        temporal__api__activity__v1__activity_options__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__activity__v1__activity_options__free_unpacked
-                     (Temporal__Api__Activity__V1__ActivityOptions *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Activity__V1__ActivityExecutionOutcome methods */
 void   temporal__api__activity__v1__activity_execution_outcome__init
                      (Temporal__Api__Activity__V1__ActivityExecutionOutcome         *message);
-size_t temporal__api__activity__v1__activity_execution_outcome__get_packed_size
-                     (const Temporal__Api__Activity__V1__ActivityExecutionOutcome   *message);
-size_t temporal__api__activity__v1__activity_execution_outcome__pack
-                     (const Temporal__Api__Activity__V1__ActivityExecutionOutcome   *message,
-                      uint8_t             *out);
-size_t temporal__api__activity__v1__activity_execution_outcome__pack_to_buffer
-                     (const Temporal__Api__Activity__V1__ActivityExecutionOutcome   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Activity__V1__ActivityExecutionOutcome *
        temporal__api__activity__v1__activity_execution_outcome__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__activity__v1__activity_execution_outcome__free_unpacked
-                     (Temporal__Api__Activity__V1__ActivityExecutionOutcome *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Activity__V1__ActivityExecutionInfo methods */
 void   temporal__api__activity__v1__activity_execution_info__init
                      (Temporal__Api__Activity__V1__ActivityExecutionInfo         *message);
-size_t temporal__api__activity__v1__activity_execution_info__get_packed_size
-                     (const Temporal__Api__Activity__V1__ActivityExecutionInfo   *message);
-size_t temporal__api__activity__v1__activity_execution_info__pack
-                     (const Temporal__Api__Activity__V1__ActivityExecutionInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__activity__v1__activity_execution_info__pack_to_buffer
-                     (const Temporal__Api__Activity__V1__ActivityExecutionInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Activity__V1__ActivityExecutionInfo *
        temporal__api__activity__v1__activity_execution_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__activity__v1__activity_execution_info__free_unpacked
-                     (Temporal__Api__Activity__V1__ActivityExecutionInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Activity__V1__ActivityExecutionListInfo methods */
 void   temporal__api__activity__v1__activity_execution_list_info__init
                      (Temporal__Api__Activity__V1__ActivityExecutionListInfo         *message);
-size_t temporal__api__activity__v1__activity_execution_list_info__get_packed_size
-                     (const Temporal__Api__Activity__V1__ActivityExecutionListInfo   *message);
-size_t temporal__api__activity__v1__activity_execution_list_info__pack
-                     (const Temporal__Api__Activity__V1__ActivityExecutionListInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__activity__v1__activity_execution_list_info__pack_to_buffer
-                     (const Temporal__Api__Activity__V1__ActivityExecutionListInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Activity__V1__ActivityExecutionListInfo *
        temporal__api__activity__v1__activity_execution_list_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__activity__v1__activity_execution_list_info__free_unpacked
-                     (Temporal__Api__Activity__V1__ActivityExecutionListInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Activity__V1__CallbackInfo__ActivityClosed methods */
 void   temporal__api__activity__v1__callback_info__activity_closed__init
                      (Temporal__Api__Activity__V1__CallbackInfo__ActivityClosed         *message);
@@ -271,22 +227,11 @@ void   temporal__api__activity__v1__callback_info__trigger__init
 /* Temporal__Api__Activity__V1__CallbackInfo methods */
 void   temporal__api__activity__v1__callback_info__init
                      (Temporal__Api__Activity__V1__CallbackInfo         *message);
-size_t temporal__api__activity__v1__callback_info__get_packed_size
-                     (const Temporal__Api__Activity__V1__CallbackInfo   *message);
-size_t temporal__api__activity__v1__callback_info__pack
-                     (const Temporal__Api__Activity__V1__CallbackInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__activity__v1__callback_info__pack_to_buffer
-                     (const Temporal__Api__Activity__V1__CallbackInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Activity__V1__CallbackInfo *
        temporal__api__activity__v1__callback_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__activity__v1__callback_info__free_unpacked
-                     (Temporal__Api__Activity__V1__CallbackInfo *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Activity__V1__ActivityOptions_Closure)

@@ -278,310 +278,134 @@ struct  Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse
 /* Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest methods */
 void   temporal__api__workflowservice__v1__start_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__start_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__start_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__start_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest *
        temporal__api__workflowservice__v1__start_activity_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__start_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse methods */
 void   temporal__api__workflowservice__v1__start_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__start_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__start_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__start_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse *
        temporal__api__workflowservice__v1__start_activity_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__start_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest methods */
 void   temporal__api__workflowservice__v1__describe_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__describe_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__describe_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest *
        temporal__api__workflowservice__v1__describe_activity_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse methods */
 void   temporal__api__workflowservice__v1__describe_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__describe_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__describe_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse *
        temporal__api__workflowservice__v1__describe_activity_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest methods */
 void   temporal__api__workflowservice__v1__poll_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__poll_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__poll_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__poll_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest *
        temporal__api__workflowservice__v1__poll_activity_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__poll_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse methods */
 void   temporal__api__workflowservice__v1__poll_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__poll_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__poll_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__poll_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse *
        temporal__api__workflowservice__v1__poll_activity_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__poll_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest methods */
 void   temporal__api__workflowservice__v1__list_activity_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest         *message);
-size_t temporal__api__workflowservice__v1__list_activity_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest   *message);
-size_t temporal__api__workflowservice__v1__list_activity_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_activity_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest *
        temporal__api__workflowservice__v1__list_activity_executions_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_activity_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse methods */
 void   temporal__api__workflowservice__v1__list_activity_executions_response__init
                      (Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse         *message);
-size_t temporal__api__workflowservice__v1__list_activity_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse   *message);
-size_t temporal__api__workflowservice__v1__list_activity_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_activity_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse *
        temporal__api__workflowservice__v1__list_activity_executions_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_activity_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest methods */
 void   temporal__api__workflowservice__v1__count_activity_executions_request__init
                      (Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest         *message);
-size_t temporal__api__workflowservice__v1__count_activity_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest   *message);
-size_t temporal__api__workflowservice__v1__count_activity_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__count_activity_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest *
        temporal__api__workflowservice__v1__count_activity_executions_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__count_activity_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse__AggregationGroup methods */
 void   temporal__api__workflowservice__v1__count_activity_executions_response__aggregation_group__init
                      (Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse__AggregationGroup         *message);
 /* Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse methods */
 void   temporal__api__workflowservice__v1__count_activity_executions_response__init
                      (Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse         *message);
-size_t temporal__api__workflowservice__v1__count_activity_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse   *message);
-size_t temporal__api__workflowservice__v1__count_activity_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__count_activity_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse *
        temporal__api__workflowservice__v1__count_activity_executions_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__count_activity_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest methods */
 void   temporal__api__workflowservice__v1__request_cancel_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__request_cancel_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__request_cancel_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__request_cancel_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest *
        temporal__api__workflowservice__v1__request_cancel_activity_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__request_cancel_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse methods */
 void   temporal__api__workflowservice__v1__request_cancel_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__request_cancel_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__request_cancel_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__request_cancel_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse *
        temporal__api__workflowservice__v1__request_cancel_activity_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__request_cancel_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest methods */
 void   temporal__api__workflowservice__v1__terminate_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__terminate_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__terminate_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__terminate_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest *
        temporal__api__workflowservice__v1__terminate_activity_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__terminate_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse methods */
 void   temporal__api__workflowservice__v1__terminate_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__terminate_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__terminate_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__terminate_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse *
        temporal__api__workflowservice__v1__terminate_activity_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__terminate_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest methods */
 void   temporal__api__workflowservice__v1__delete_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__delete_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__delete_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__delete_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest *
        temporal__api__workflowservice__v1__delete_activity_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__delete_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse methods */
 void   temporal__api__workflowservice__v1__delete_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__delete_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__delete_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__delete_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse *
        temporal__api__workflowservice__v1__delete_activity_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__delete_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest_Closure)

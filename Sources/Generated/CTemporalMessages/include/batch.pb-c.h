@@ -234,250 +234,107 @@ struct  Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions
 /* Temporal__Api__Batch__V1__BatchOperationInfo methods */
 void   temporal__api__batch__v1__batch_operation_info__init
                      (Temporal__Api__Batch__V1__BatchOperationInfo         *message);
-size_t temporal__api__batch__v1__batch_operation_info__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationInfo   *message);
-size_t temporal__api__batch__v1__batch_operation_info__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__batch__v1__batch_operation_info__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Batch__V1__BatchOperationInfo *
        temporal__api__batch__v1__batch_operation_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__batch__v1__batch_operation_info__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationTermination methods */
 void   temporal__api__batch__v1__batch_operation_termination__init
                      (Temporal__Api__Batch__V1__BatchOperationTermination         *message);
-size_t temporal__api__batch__v1__batch_operation_termination__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationTermination   *message);
-size_t temporal__api__batch__v1__batch_operation_termination__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationTermination   *message,
-                      uint8_t             *out);
-size_t temporal__api__batch__v1__batch_operation_termination__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationTermination   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Batch__V1__BatchOperationTermination *
        temporal__api__batch__v1__batch_operation_termination__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__batch__v1__batch_operation_termination__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationTermination *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationCancelActivities methods */
 void   temporal__api__batch__v1__batch_operation_cancel_activities__init
                      (Temporal__Api__Batch__V1__BatchOperationCancelActivities         *message);
-size_t temporal__api__batch__v1__batch_operation_cancel_activities__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationCancelActivities   *message);
-size_t temporal__api__batch__v1__batch_operation_cancel_activities__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationCancelActivities   *message,
-                      uint8_t             *out);
-size_t temporal__api__batch__v1__batch_operation_cancel_activities__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationCancelActivities   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Batch__V1__BatchOperationCancelActivities *
        temporal__api__batch__v1__batch_operation_cancel_activities__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__batch__v1__batch_operation_cancel_activities__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationCancelActivities *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationTerminateActivities methods */
 void   temporal__api__batch__v1__batch_operation_terminate_activities__init
                      (Temporal__Api__Batch__V1__BatchOperationTerminateActivities         *message);
-size_t temporal__api__batch__v1__batch_operation_terminate_activities__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationTerminateActivities   *message);
-size_t temporal__api__batch__v1__batch_operation_terminate_activities__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationTerminateActivities   *message,
-                      uint8_t             *out);
-size_t temporal__api__batch__v1__batch_operation_terminate_activities__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationTerminateActivities   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Batch__V1__BatchOperationTerminateActivities *
        temporal__api__batch__v1__batch_operation_terminate_activities__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__batch__v1__batch_operation_terminate_activities__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationTerminateActivities *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationDeleteActivities methods */
 void   temporal__api__batch__v1__batch_operation_delete_activities__init
                      (Temporal__Api__Batch__V1__BatchOperationDeleteActivities         *message);
-size_t temporal__api__batch__v1__batch_operation_delete_activities__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationDeleteActivities   *message);
-size_t temporal__api__batch__v1__batch_operation_delete_activities__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationDeleteActivities   *message,
-                      uint8_t             *out);
-size_t temporal__api__batch__v1__batch_operation_delete_activities__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationDeleteActivities   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Batch__V1__BatchOperationDeleteActivities *
        temporal__api__batch__v1__batch_operation_delete_activities__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__batch__v1__batch_operation_delete_activities__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationDeleteActivities *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationSignal methods */
 void   temporal__api__batch__v1__batch_operation_signal__init
                      (Temporal__Api__Batch__V1__BatchOperationSignal         *message);
-size_t temporal__api__batch__v1__batch_operation_signal__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationSignal   *message);
-size_t temporal__api__batch__v1__batch_operation_signal__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationSignal   *message,
-                      uint8_t             *out);
-size_t temporal__api__batch__v1__batch_operation_signal__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationSignal   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Batch__V1__BatchOperationSignal *
        temporal__api__batch__v1__batch_operation_signal__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__batch__v1__batch_operation_signal__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationSignal *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationCancellation methods */
 void   temporal__api__batch__v1__batch_operation_cancellation__init
                      (Temporal__Api__Batch__V1__BatchOperationCancellation         *message);
-size_t temporal__api__batch__v1__batch_operation_cancellation__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationCancellation   *message);
-size_t temporal__api__batch__v1__batch_operation_cancellation__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationCancellation   *message,
-                      uint8_t             *out);
-size_t temporal__api__batch__v1__batch_operation_cancellation__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationCancellation   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Batch__V1__BatchOperationCancellation *
        temporal__api__batch__v1__batch_operation_cancellation__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__batch__v1__batch_operation_cancellation__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationCancellation *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationDeletion methods */
 void   temporal__api__batch__v1__batch_operation_deletion__init
                      (Temporal__Api__Batch__V1__BatchOperationDeletion         *message);
-size_t temporal__api__batch__v1__batch_operation_deletion__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationDeletion   *message);
-size_t temporal__api__batch__v1__batch_operation_deletion__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationDeletion   *message,
-                      uint8_t             *out);
-size_t temporal__api__batch__v1__batch_operation_deletion__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationDeletion   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Batch__V1__BatchOperationDeletion *
        temporal__api__batch__v1__batch_operation_deletion__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__batch__v1__batch_operation_deletion__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationDeletion *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationReset methods */
 void   temporal__api__batch__v1__batch_operation_reset__init
                      (Temporal__Api__Batch__V1__BatchOperationReset         *message);
-size_t temporal__api__batch__v1__batch_operation_reset__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationReset   *message);
-size_t temporal__api__batch__v1__batch_operation_reset__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationReset   *message,
-                      uint8_t             *out);
-size_t temporal__api__batch__v1__batch_operation_reset__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationReset   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Batch__V1__BatchOperationReset *
        temporal__api__batch__v1__batch_operation_reset__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__batch__v1__batch_operation_reset__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationReset *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions methods */
 void   temporal__api__batch__v1__batch_operation_update_workflow_execution_options__init
                      (Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions         *message);
-size_t temporal__api__batch__v1__batch_operation_update_workflow_execution_options__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions   *message);
-size_t temporal__api__batch__v1__batch_operation_update_workflow_execution_options__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions   *message,
-                      uint8_t             *out);
-size_t temporal__api__batch__v1__batch_operation_update_workflow_execution_options__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *
        temporal__api__batch__v1__batch_operation_update_workflow_execution_options__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__batch__v1__batch_operation_update_workflow_execution_options__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationUnpauseActivities methods */
 void   temporal__api__batch__v1__batch_operation_unpause_activities__init
                      (Temporal__Api__Batch__V1__BatchOperationUnpauseActivities         *message);
-size_t temporal__api__batch__v1__batch_operation_unpause_activities__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationUnpauseActivities   *message);
-size_t temporal__api__batch__v1__batch_operation_unpause_activities__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationUnpauseActivities   *message,
-                      uint8_t             *out);
-size_t temporal__api__batch__v1__batch_operation_unpause_activities__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationUnpauseActivities   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Batch__V1__BatchOperationUnpauseActivities *
        temporal__api__batch__v1__batch_operation_unpause_activities__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__batch__v1__batch_operation_unpause_activities__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationUnpauseActivities *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationResetActivities methods */
 void   temporal__api__batch__v1__batch_operation_reset_activities__init
                      (Temporal__Api__Batch__V1__BatchOperationResetActivities         *message);
-size_t temporal__api__batch__v1__batch_operation_reset_activities__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationResetActivities   *message);
-size_t temporal__api__batch__v1__batch_operation_reset_activities__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationResetActivities   *message,
-                      uint8_t             *out);
-size_t temporal__api__batch__v1__batch_operation_reset_activities__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationResetActivities   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Batch__V1__BatchOperationResetActivities *
        temporal__api__batch__v1__batch_operation_reset_activities__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__batch__v1__batch_operation_reset_activities__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationResetActivities *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions methods */
 void   temporal__api__batch__v1__batch_operation_update_activity_options__init
                      (Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions         *message);
-size_t temporal__api__batch__v1__batch_operation_update_activity_options__get_packed_size
-                     (const Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions   *message);
-size_t temporal__api__batch__v1__batch_operation_update_activity_options__pack
-                     (const Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions   *message,
-                      uint8_t             *out);
-size_t temporal__api__batch__v1__batch_operation_update_activity_options__pack_to_buffer
-                     (const Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions *
        temporal__api__batch__v1__batch_operation_update_activity_options__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__batch__v1__batch_operation_update_activity_options__free_unpacked
-                     (Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Batch__V1__BatchOperationInfo_Closure)

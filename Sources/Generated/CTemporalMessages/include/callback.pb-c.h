@@ -45,22 +45,11 @@ struct  Temporal__Api__Callback__V1__CallbackInfo
 /* Temporal__Api__Callback__V1__CallbackInfo methods */
 void   temporal__api__callback__v1__callback_info__init
                      (Temporal__Api__Callback__V1__CallbackInfo         *message);
-size_t temporal__api__callback__v1__callback_info__get_packed_size
-                     (const Temporal__Api__Callback__V1__CallbackInfo   *message);
-size_t temporal__api__callback__v1__callback_info__pack
-                     (const Temporal__Api__Callback__V1__CallbackInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__callback__v1__callback_info__pack_to_buffer
-                     (const Temporal__Api__Callback__V1__CallbackInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Callback__V1__CallbackInfo *
        temporal__api__callback__v1__callback_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__callback__v1__callback_info__free_unpacked
-                     (Temporal__Api__Callback__V1__CallbackInfo *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Callback__V1__CallbackInfo_Closure)

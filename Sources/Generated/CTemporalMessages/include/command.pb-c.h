@@ -368,351 +368,153 @@ struct  Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes
 /* Temporal__Api__Command__V1__Command methods */
 void   temporal__api__command__v1__command__init
                      (Temporal__Api__Command__V1__Command         *message);
-size_t temporal__api__command__v1__command__get_packed_size
-                     (const Temporal__Api__Command__V1__Command   *message);
-size_t temporal__api__command__v1__command__pack
-                     (const Temporal__Api__Command__V1__Command   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__command__pack_to_buffer
-                     (const Temporal__Api__Command__V1__Command   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__Command *
        temporal__api__command__v1__command__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__command__free_unpacked
-                     (Temporal__Api__Command__V1__Command *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes methods */
 void   temporal__api__command__v1__schedule_activity_task_command_attributes__init
                      (Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes         *message);
-size_t temporal__api__command__v1__schedule_activity_task_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes   *message);
-size_t temporal__api__command__v1__schedule_activity_task_command_attributes__pack
-                     (const Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__schedule_activity_task_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes *
        temporal__api__command__v1__schedule_activity_task_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__schedule_activity_task_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes methods */
 void   temporal__api__command__v1__request_cancel_activity_task_command_attributes__init
                      (Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes         *message);
-size_t temporal__api__command__v1__request_cancel_activity_task_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes   *message);
-size_t temporal__api__command__v1__request_cancel_activity_task_command_attributes__pack
-                     (const Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__request_cancel_activity_task_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes *
        temporal__api__command__v1__request_cancel_activity_task_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__request_cancel_activity_task_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__StartTimerCommandAttributes methods */
 void   temporal__api__command__v1__start_timer_command_attributes__init
                      (Temporal__Api__Command__V1__StartTimerCommandAttributes         *message);
-size_t temporal__api__command__v1__start_timer_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__StartTimerCommandAttributes   *message);
-size_t temporal__api__command__v1__start_timer_command_attributes__pack
-                     (const Temporal__Api__Command__V1__StartTimerCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__start_timer_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__StartTimerCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__StartTimerCommandAttributes *
        temporal__api__command__v1__start_timer_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__start_timer_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__StartTimerCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__CancelTimerCommandAttributes methods */
 void   temporal__api__command__v1__cancel_timer_command_attributes__init
                      (Temporal__Api__Command__V1__CancelTimerCommandAttributes         *message);
-size_t temporal__api__command__v1__cancel_timer_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__CancelTimerCommandAttributes   *message);
-size_t temporal__api__command__v1__cancel_timer_command_attributes__pack
-                     (const Temporal__Api__Command__V1__CancelTimerCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__cancel_timer_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__CancelTimerCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__CancelTimerCommandAttributes *
        temporal__api__command__v1__cancel_timer_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__cancel_timer_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__CancelTimerCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes methods */
 void   temporal__api__command__v1__complete_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes         *message);
-size_t temporal__api__command__v1__complete_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes   *message);
-size_t temporal__api__command__v1__complete_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__complete_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__complete_workflow_execution_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__complete_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__CompleteWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes methods */
 void   temporal__api__command__v1__fail_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes         *message);
-size_t temporal__api__command__v1__fail_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes   *message);
-size_t temporal__api__command__v1__fail_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__fail_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__fail_workflow_execution_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__fail_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__FailWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes methods */
 void   temporal__api__command__v1__cancel_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes         *message);
-size_t temporal__api__command__v1__cancel_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes   *message);
-size_t temporal__api__command__v1__cancel_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__cancel_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__cancel_workflow_execution_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__cancel_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__CancelWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__RecordMarkerCommandAttributes__DetailsEntry methods */
 void   temporal__api__command__v1__record_marker_command_attributes__details_entry__init
                      (Temporal__Api__Command__V1__RecordMarkerCommandAttributes__DetailsEntry         *message);
 /* Temporal__Api__Command__V1__RecordMarkerCommandAttributes methods */
 void   temporal__api__command__v1__record_marker_command_attributes__init
                      (Temporal__Api__Command__V1__RecordMarkerCommandAttributes         *message);
-size_t temporal__api__command__v1__record_marker_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__RecordMarkerCommandAttributes   *message);
-size_t temporal__api__command__v1__record_marker_command_attributes__pack
-                     (const Temporal__Api__Command__V1__RecordMarkerCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__record_marker_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__RecordMarkerCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__RecordMarkerCommandAttributes *
        temporal__api__command__v1__record_marker_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__record_marker_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__RecordMarkerCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes methods */
 void   temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__init
                      (Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes         *message);
-size_t temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes   *message);
-size_t temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__pack
-                     (const Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes *
        temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__upsert_workflow_search_attributes_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__UpsertWorkflowSearchAttributesCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes methods */
 void   temporal__api__command__v1__modify_workflow_properties_command_attributes__init
                      (Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes         *message);
-size_t temporal__api__command__v1__modify_workflow_properties_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes   *message);
-size_t temporal__api__command__v1__modify_workflow_properties_command_attributes__pack
-                     (const Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__modify_workflow_properties_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes *
        temporal__api__command__v1__modify_workflow_properties_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__modify_workflow_properties_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__ModifyWorkflowPropertiesCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes methods */
 void   temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes         *message);
-size_t temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes   *message);
-size_t temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes methods */
 void   temporal__api__command__v1__start_child_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes         *message);
-size_t temporal__api__command__v1__start_child_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes   *message);
-size_t temporal__api__command__v1__start_child_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__start_child_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__start_child_workflow_execution_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__start_child_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes methods */
 void   temporal__api__command__v1__signal_external_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes         *message);
-size_t temporal__api__command__v1__signal_external_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes   *message);
-size_t temporal__api__command__v1__signal_external_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__signal_external_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__signal_external_workflow_execution_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__signal_external_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes methods */
 void   temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__init
                      (Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes         *message);
-size_t temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes   *message);
-size_t temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__pack
-                     (const Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes *
        temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__ProtocolMessageCommandAttributes methods */
 void   temporal__api__command__v1__protocol_message_command_attributes__init
                      (Temporal__Api__Command__V1__ProtocolMessageCommandAttributes         *message);
-size_t temporal__api__command__v1__protocol_message_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__ProtocolMessageCommandAttributes   *message);
-size_t temporal__api__command__v1__protocol_message_command_attributes__pack
-                     (const Temporal__Api__Command__V1__ProtocolMessageCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__protocol_message_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__ProtocolMessageCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__ProtocolMessageCommandAttributes *
        temporal__api__command__v1__protocol_message_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__protocol_message_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__ProtocolMessageCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry methods */
 void   temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__init
                      (Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry         *message);
 /* Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes methods */
 void   temporal__api__command__v1__schedule_nexus_operation_command_attributes__init
                      (Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes         *message);
-size_t temporal__api__command__v1__schedule_nexus_operation_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes   *message);
-size_t temporal__api__command__v1__schedule_nexus_operation_command_attributes__pack
-                     (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__schedule_nexus_operation_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *
        temporal__api__command__v1__schedule_nexus_operation_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__schedule_nexus_operation_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes methods */
 void   temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__init
                      (Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes         *message);
-size_t temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__get_packed_size
-                     (const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes   *message);
-size_t temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__pack
-                     (const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__pack_to_buffer
-                     (const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *
        temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__free_unpacked
-                     (Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Command__V1__Command_Closure)

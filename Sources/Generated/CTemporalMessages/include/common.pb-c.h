@@ -479,354 +479,156 @@ struct  Temporal__Api__Common__V1__Callback
 /* Temporal__Api__Common__V1__Duration methods */
 void   temporal__api__common__v1__duration__init
                      (Temporal__Api__Common__V1__Duration         *message);
-size_t temporal__api__common__v1__duration__get_packed_size
-                     (const Temporal__Api__Common__V1__Duration   *message);
-size_t temporal__api__common__v1__duration__pack
-                     (const Temporal__Api__Common__V1__Duration   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__duration__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Duration   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__Duration *
        temporal__api__common__v1__duration__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__duration__free_unpacked
-                     (Temporal__Api__Common__V1__Duration *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__Timestamp methods */
 void   temporal__api__common__v1__timestamp__init
                      (Temporal__Api__Common__V1__Timestamp         *message);
-size_t temporal__api__common__v1__timestamp__get_packed_size
-                     (const Temporal__Api__Common__V1__Timestamp   *message);
-size_t temporal__api__common__v1__timestamp__pack
-                     (const Temporal__Api__Common__V1__Timestamp   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__timestamp__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Timestamp   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__Timestamp *
        temporal__api__common__v1__timestamp__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__timestamp__free_unpacked
-                     (Temporal__Api__Common__V1__Timestamp *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__DoubleValue methods */
 void   temporal__api__common__v1__double_value__init
                      (Temporal__Api__Common__V1__DoubleValue         *message);
-size_t temporal__api__common__v1__double_value__get_packed_size
-                     (const Temporal__Api__Common__V1__DoubleValue   *message);
-size_t temporal__api__common__v1__double_value__pack
-                     (const Temporal__Api__Common__V1__DoubleValue   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__double_value__pack_to_buffer
-                     (const Temporal__Api__Common__V1__DoubleValue   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__DoubleValue *
        temporal__api__common__v1__double_value__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__double_value__free_unpacked
-                     (Temporal__Api__Common__V1__DoubleValue *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__Any methods */
 void   temporal__api__common__v1__any__init
                      (Temporal__Api__Common__V1__Any         *message);
-size_t temporal__api__common__v1__any__get_packed_size
-                     (const Temporal__Api__Common__V1__Any   *message);
-size_t temporal__api__common__v1__any__pack
-                     (const Temporal__Api__Common__V1__Any   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__any__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Any   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__Any *
        temporal__api__common__v1__any__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__any__free_unpacked
-                     (Temporal__Api__Common__V1__Any *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__FieldMask methods */
 void   temporal__api__common__v1__field_mask__init
                      (Temporal__Api__Common__V1__FieldMask         *message);
-size_t temporal__api__common__v1__field_mask__get_packed_size
-                     (const Temporal__Api__Common__V1__FieldMask   *message);
-size_t temporal__api__common__v1__field_mask__pack
-                     (const Temporal__Api__Common__V1__FieldMask   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__field_mask__pack_to_buffer
-                     (const Temporal__Api__Common__V1__FieldMask   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__FieldMask *
        temporal__api__common__v1__field_mask__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__field_mask__free_unpacked
-                     (Temporal__Api__Common__V1__FieldMask *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__WorkflowExecution methods */
 void   temporal__api__common__v1__workflow_execution__init
                      (Temporal__Api__Common__V1__WorkflowExecution         *message);
-size_t temporal__api__common__v1__workflow_execution__get_packed_size
-                     (const Temporal__Api__Common__V1__WorkflowExecution   *message);
-size_t temporal__api__common__v1__workflow_execution__pack
-                     (const Temporal__Api__Common__V1__WorkflowExecution   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__workflow_execution__pack_to_buffer
-                     (const Temporal__Api__Common__V1__WorkflowExecution   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__WorkflowExecution *
        temporal__api__common__v1__workflow_execution__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__workflow_execution__free_unpacked
-                     (Temporal__Api__Common__V1__WorkflowExecution *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__WorkflowType methods */
 void   temporal__api__common__v1__workflow_type__init
                      (Temporal__Api__Common__V1__WorkflowType         *message);
-size_t temporal__api__common__v1__workflow_type__get_packed_size
-                     (const Temporal__Api__Common__V1__WorkflowType   *message);
-size_t temporal__api__common__v1__workflow_type__pack
-                     (const Temporal__Api__Common__V1__WorkflowType   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__workflow_type__pack_to_buffer
-                     (const Temporal__Api__Common__V1__WorkflowType   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__WorkflowType *
        temporal__api__common__v1__workflow_type__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__workflow_type__free_unpacked
-                     (Temporal__Api__Common__V1__WorkflowType *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__ActivityType methods */
 void   temporal__api__common__v1__activity_type__init
                      (Temporal__Api__Common__V1__ActivityType         *message);
-size_t temporal__api__common__v1__activity_type__get_packed_size
-                     (const Temporal__Api__Common__V1__ActivityType   *message);
-size_t temporal__api__common__v1__activity_type__pack
-                     (const Temporal__Api__Common__V1__ActivityType   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__activity_type__pack_to_buffer
-                     (const Temporal__Api__Common__V1__ActivityType   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__ActivityType *
        temporal__api__common__v1__activity_type__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__activity_type__free_unpacked
-                     (Temporal__Api__Common__V1__ActivityType *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__WorkerVersionCapabilities methods */
 void   temporal__api__common__v1__worker_version_capabilities__init
                      (Temporal__Api__Common__V1__WorkerVersionCapabilities         *message);
-size_t temporal__api__common__v1__worker_version_capabilities__get_packed_size
-                     (const Temporal__Api__Common__V1__WorkerVersionCapabilities   *message);
-size_t temporal__api__common__v1__worker_version_capabilities__pack
-                     (const Temporal__Api__Common__V1__WorkerVersionCapabilities   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__worker_version_capabilities__pack_to_buffer
-                     (const Temporal__Api__Common__V1__WorkerVersionCapabilities   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__WorkerVersionCapabilities *
        temporal__api__common__v1__worker_version_capabilities__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__worker_version_capabilities__free_unpacked
-                     (Temporal__Api__Common__V1__WorkerVersionCapabilities *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__WorkerVersionStamp methods */
 void   temporal__api__common__v1__worker_version_stamp__init
                      (Temporal__Api__Common__V1__WorkerVersionStamp         *message);
-size_t temporal__api__common__v1__worker_version_stamp__get_packed_size
-                     (const Temporal__Api__Common__V1__WorkerVersionStamp   *message);
-size_t temporal__api__common__v1__worker_version_stamp__pack
-                     (const Temporal__Api__Common__V1__WorkerVersionStamp   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__worker_version_stamp__pack_to_buffer
-                     (const Temporal__Api__Common__V1__WorkerVersionStamp   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__WorkerVersionStamp *
        temporal__api__common__v1__worker_version_stamp__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__worker_version_stamp__free_unpacked
-                     (Temporal__Api__Common__V1__WorkerVersionStamp *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__Payload__MetadataEntry methods */
 void   temporal__api__common__v1__payload__metadata_entry__init
                      (Temporal__Api__Common__V1__Payload__MetadataEntry         *message);
 /* Temporal__Api__Common__V1__Payload methods */
 void   temporal__api__common__v1__payload__init
                      (Temporal__Api__Common__V1__Payload         *message);
-size_t temporal__api__common__v1__payload__get_packed_size
-                     (const Temporal__Api__Common__V1__Payload   *message);
-size_t temporal__api__common__v1__payload__pack
-                     (const Temporal__Api__Common__V1__Payload   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__payload__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Payload   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__Payload *
        temporal__api__common__v1__payload__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__payload__free_unpacked
-                     (Temporal__Api__Common__V1__Payload *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__Payloads methods */
 void   temporal__api__common__v1__payloads__init
                      (Temporal__Api__Common__V1__Payloads         *message);
-size_t temporal__api__common__v1__payloads__get_packed_size
-                     (const Temporal__Api__Common__V1__Payloads   *message);
-size_t temporal__api__common__v1__payloads__pack
-                     (const Temporal__Api__Common__V1__Payloads   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__payloads__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Payloads   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__Payloads *
        temporal__api__common__v1__payloads__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__payloads__free_unpacked
-                     (Temporal__Api__Common__V1__Payloads *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__Memo__FieldsEntry methods */
 void   temporal__api__common__v1__memo__fields_entry__init
                      (Temporal__Api__Common__V1__Memo__FieldsEntry         *message);
 /* Temporal__Api__Common__V1__Memo methods */
 void   temporal__api__common__v1__memo__init
                      (Temporal__Api__Common__V1__Memo         *message);
-size_t temporal__api__common__v1__memo__get_packed_size
-                     (const Temporal__Api__Common__V1__Memo   *message);
-size_t temporal__api__common__v1__memo__pack
-                     (const Temporal__Api__Common__V1__Memo   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__memo__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Memo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__Memo *
        temporal__api__common__v1__memo__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__memo__free_unpacked
-                     (Temporal__Api__Common__V1__Memo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__SearchAttributes__IndexedFieldsEntry methods */
 void   temporal__api__common__v1__search_attributes__indexed_fields_entry__init
                      (Temporal__Api__Common__V1__SearchAttributes__IndexedFieldsEntry         *message);
 /* Temporal__Api__Common__V1__SearchAttributes methods */
 void   temporal__api__common__v1__search_attributes__init
                      (Temporal__Api__Common__V1__SearchAttributes         *message);
-size_t temporal__api__common__v1__search_attributes__get_packed_size
-                     (const Temporal__Api__Common__V1__SearchAttributes   *message);
-size_t temporal__api__common__v1__search_attributes__pack
-                     (const Temporal__Api__Common__V1__SearchAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__search_attributes__pack_to_buffer
-                     (const Temporal__Api__Common__V1__SearchAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__SearchAttributes *
        temporal__api__common__v1__search_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__search_attributes__free_unpacked
-                     (Temporal__Api__Common__V1__SearchAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__RetryPolicy methods */
 void   temporal__api__common__v1__retry_policy__init
                      (Temporal__Api__Common__V1__RetryPolicy         *message);
-size_t temporal__api__common__v1__retry_policy__get_packed_size
-                     (const Temporal__Api__Common__V1__RetryPolicy   *message);
-size_t temporal__api__common__v1__retry_policy__pack
-                     (const Temporal__Api__Common__V1__RetryPolicy   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__retry_policy__pack_to_buffer
-                     (const Temporal__Api__Common__V1__RetryPolicy   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__RetryPolicy *
        temporal__api__common__v1__retry_policy__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__retry_policy__free_unpacked
-                     (Temporal__Api__Common__V1__RetryPolicy *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__Execution methods */
 void   temporal__api__common__v1__execution__init
                      (Temporal__Api__Common__V1__Execution         *message);
-size_t temporal__api__common__v1__execution__get_packed_size
-                     (const Temporal__Api__Common__V1__Execution   *message);
-size_t temporal__api__common__v1__execution__pack
-                     (const Temporal__Api__Common__V1__Execution   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__execution__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Execution   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__Execution *
        temporal__api__common__v1__execution__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__execution__free_unpacked
-                     (Temporal__Api__Common__V1__Execution *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__ResetOptions methods */
 void   temporal__api__common__v1__reset_options__init
                      (Temporal__Api__Common__V1__ResetOptions         *message);
-size_t temporal__api__common__v1__reset_options__get_packed_size
-                     (const Temporal__Api__Common__V1__ResetOptions   *message);
-size_t temporal__api__common__v1__reset_options__pack
-                     (const Temporal__Api__Common__V1__ResetOptions   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__reset_options__pack_to_buffer
-                     (const Temporal__Api__Common__V1__ResetOptions   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__ResetOptions *
        temporal__api__common__v1__reset_options__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__reset_options__free_unpacked
-                     (Temporal__Api__Common__V1__ResetOptions *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__Priority methods */
 void   temporal__api__common__v1__priority__init
                      (Temporal__Api__Common__V1__Priority         *message);
-size_t temporal__api__common__v1__priority__get_packed_size
-                     (const Temporal__Api__Common__V1__Priority   *message);
-size_t temporal__api__common__v1__priority__pack
-                     (const Temporal__Api__Common__V1__Priority   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__priority__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Priority   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__Priority *
        temporal__api__common__v1__priority__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__priority__free_unpacked
-                     (Temporal__Api__Common__V1__Priority *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference methods */
 void   temporal__api__common__v1__link__workflow_event__event_reference__init
                      (Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference         *message);
@@ -848,22 +650,11 @@ void   temporal__api__common__v1__link__nexus_operation__init
 /* Temporal__Api__Common__V1__Link methods */
 void   temporal__api__common__v1__link__init
                      (Temporal__Api__Common__V1__Link         *message);
-size_t temporal__api__common__v1__link__get_packed_size
-                     (const Temporal__Api__Common__V1__Link   *message);
-size_t temporal__api__common__v1__link__pack
-                     (const Temporal__Api__Common__V1__Link   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__link__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Link   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__Link *
        temporal__api__common__v1__link__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__link__free_unpacked
-                     (Temporal__Api__Common__V1__Link *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry methods */
 void   temporal__api__common__v1__callback__nexus__header_entry__init
                      (Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry         *message);
@@ -873,22 +664,11 @@ void   temporal__api__common__v1__callback__nexus__init
 /* Temporal__Api__Common__V1__Callback methods */
 void   temporal__api__common__v1__callback__init
                      (Temporal__Api__Common__V1__Callback         *message);
-size_t temporal__api__common__v1__callback__get_packed_size
-                     (const Temporal__Api__Common__V1__Callback   *message);
-size_t temporal__api__common__v1__callback__pack
-                     (const Temporal__Api__Common__V1__Callback   *message,
-                      uint8_t             *out);
-size_t temporal__api__common__v1__callback__pack_to_buffer
-                     (const Temporal__Api__Common__V1__Callback   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Common__V1__Callback *
        temporal__api__common__v1__callback__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__common__v1__callback__free_unpacked
-                     (Temporal__Api__Common__V1__Callback *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Common__V1__Duration_Closure)

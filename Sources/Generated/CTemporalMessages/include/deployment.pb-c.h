@@ -214,183 +214,84 @@ struct  Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo
 /* Temporal__Api__Deployment__V1__WorkerDeploymentOptions methods */
 void   temporal__api__deployment__v1__worker_deployment_options__init
                      (Temporal__Api__Deployment__V1__WorkerDeploymentOptions         *message);
-size_t temporal__api__deployment__v1__worker_deployment_options__get_packed_size
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentOptions   *message);
-size_t temporal__api__deployment__v1__worker_deployment_options__pack
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentOptions   *message,
-                      uint8_t             *out);
-size_t temporal__api__deployment__v1__worker_deployment_options__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentOptions   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Deployment__V1__WorkerDeploymentOptions *
        temporal__api__deployment__v1__worker_deployment_options__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__deployment__v1__worker_deployment_options__free_unpacked
-                     (Temporal__Api__Deployment__V1__WorkerDeploymentOptions *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Deployment__V1__WorkerDeploymentVersion methods */
 void   temporal__api__deployment__v1__worker_deployment_version__init
                      (Temporal__Api__Deployment__V1__WorkerDeploymentVersion         *message);
-size_t temporal__api__deployment__v1__worker_deployment_version__get_packed_size
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentVersion   *message);
-size_t temporal__api__deployment__v1__worker_deployment_version__pack
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentVersion   *message,
-                      uint8_t             *out);
-size_t temporal__api__deployment__v1__worker_deployment_version__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentVersion   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Deployment__V1__WorkerDeploymentVersion *
        temporal__api__deployment__v1__worker_deployment_version__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__deployment__v1__worker_deployment_version__free_unpacked
-                     (Temporal__Api__Deployment__V1__WorkerDeploymentVersion *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Deployment__V1__Deployment methods */
 void   temporal__api__deployment__v1__deployment__init
                      (Temporal__Api__Deployment__V1__Deployment         *message);
-size_t temporal__api__deployment__v1__deployment__get_packed_size
-                     (const Temporal__Api__Deployment__V1__Deployment   *message);
-size_t temporal__api__deployment__v1__deployment__pack
-                     (const Temporal__Api__Deployment__V1__Deployment   *message,
-                      uint8_t             *out);
-size_t temporal__api__deployment__v1__deployment__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__Deployment   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Deployment__V1__Deployment *
        temporal__api__deployment__v1__deployment__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__deployment__v1__deployment__free_unpacked
-                     (Temporal__Api__Deployment__V1__Deployment *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Deployment__V1__RoutingConfig methods */
 void   temporal__api__deployment__v1__routing_config__init
                      (Temporal__Api__Deployment__V1__RoutingConfig         *message);
-size_t temporal__api__deployment__v1__routing_config__get_packed_size
-                     (const Temporal__Api__Deployment__V1__RoutingConfig   *message);
-size_t temporal__api__deployment__v1__routing_config__pack
-                     (const Temporal__Api__Deployment__V1__RoutingConfig   *message,
-                      uint8_t             *out);
-size_t temporal__api__deployment__v1__routing_config__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__RoutingConfig   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Deployment__V1__RoutingConfig *
        temporal__api__deployment__v1__routing_config__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__deployment__v1__routing_config__free_unpacked
-                     (Temporal__Api__Deployment__V1__RoutingConfig *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Deployment__V1__VersionDrainageInfo methods */
 void   temporal__api__deployment__v1__version_drainage_info__init
                      (Temporal__Api__Deployment__V1__VersionDrainageInfo         *message);
-size_t temporal__api__deployment__v1__version_drainage_info__get_packed_size
-                     (const Temporal__Api__Deployment__V1__VersionDrainageInfo   *message);
-size_t temporal__api__deployment__v1__version_drainage_info__pack
-                     (const Temporal__Api__Deployment__V1__VersionDrainageInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__deployment__v1__version_drainage_info__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__VersionDrainageInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Deployment__V1__VersionDrainageInfo *
        temporal__api__deployment__v1__version_drainage_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__deployment__v1__version_drainage_info__free_unpacked
-                     (Temporal__Api__Deployment__V1__VersionDrainageInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Deployment__V1__VersionMetadata__EntriesEntry methods */
 void   temporal__api__deployment__v1__version_metadata__entries_entry__init
                      (Temporal__Api__Deployment__V1__VersionMetadata__EntriesEntry         *message);
 /* Temporal__Api__Deployment__V1__VersionMetadata methods */
 void   temporal__api__deployment__v1__version_metadata__init
                      (Temporal__Api__Deployment__V1__VersionMetadata         *message);
-size_t temporal__api__deployment__v1__version_metadata__get_packed_size
-                     (const Temporal__Api__Deployment__V1__VersionMetadata   *message);
-size_t temporal__api__deployment__v1__version_metadata__pack
-                     (const Temporal__Api__Deployment__V1__VersionMetadata   *message,
-                      uint8_t             *out);
-size_t temporal__api__deployment__v1__version_metadata__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__VersionMetadata   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Deployment__V1__VersionMetadata *
        temporal__api__deployment__v1__version_metadata__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__deployment__v1__version_metadata__free_unpacked
-                     (Temporal__Api__Deployment__V1__VersionMetadata *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Deployment__V1__WorkerDeploymentInfo__WorkerDeploymentVersionSummary methods */
 void   temporal__api__deployment__v1__worker_deployment_info__worker_deployment_version_summary__init
                      (Temporal__Api__Deployment__V1__WorkerDeploymentInfo__WorkerDeploymentVersionSummary         *message);
 /* Temporal__Api__Deployment__V1__WorkerDeploymentInfo methods */
 void   temporal__api__deployment__v1__worker_deployment_info__init
                      (Temporal__Api__Deployment__V1__WorkerDeploymentInfo         *message);
-size_t temporal__api__deployment__v1__worker_deployment_info__get_packed_size
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentInfo   *message);
-size_t temporal__api__deployment__v1__worker_deployment_info__pack
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__deployment__v1__worker_deployment_info__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Deployment__V1__WorkerDeploymentInfo *
        temporal__api__deployment__v1__worker_deployment_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__deployment__v1__worker_deployment_info__free_unpacked
-                     (Temporal__Api__Deployment__V1__WorkerDeploymentInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo__VersionTaskQueueInfo methods */
 void   temporal__api__deployment__v1__worker_deployment_version_info__version_task_queue_info__init
                      (Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo__VersionTaskQueueInfo         *message);
 /* Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo methods */
 void   temporal__api__deployment__v1__worker_deployment_version_info__init
                      (Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo         *message);
-size_t temporal__api__deployment__v1__worker_deployment_version_info__get_packed_size
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo   *message);
-size_t temporal__api__deployment__v1__worker_deployment_version_info__pack
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__deployment__v1__worker_deployment_version_info__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo *
        temporal__api__deployment__v1__worker_deployment_version_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__deployment__v1__worker_deployment_version_info__free_unpacked
-                     (Temporal__Api__Deployment__V1__WorkerDeploymentVersionInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo methods */
 void   temporal__api__deployment__v1__inherited_auto_upgrade_info__init
                      (Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo         *message);
-size_t temporal__api__deployment__v1__inherited_auto_upgrade_info__get_packed_size
-                     (const Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo   *message);
-size_t temporal__api__deployment__v1__inherited_auto_upgrade_info__pack
-                     (const Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__deployment__v1__inherited_auto_upgrade_info__pack_to_buffer
-                     (const Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo *
        temporal__api__deployment__v1__inherited_auto_upgrade_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__deployment__v1__inherited_auto_upgrade_info__free_unpacked
-                     (Temporal__Api__Deployment__V1__InheritedAutoUpgradeInfo *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Deployment__V1__WorkerDeploymentOptions_Closure)

@@ -417,329 +417,142 @@ struct  Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRespon
 /* Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest methods */
 void   temporal__api__workflowservice__v1__create_worker_deployment_request__init
                      (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest         *message);
-size_t temporal__api__workflowservice__v1__create_worker_deployment_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest   *message);
-size_t temporal__api__workflowservice__v1__create_worker_deployment_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__create_worker_deployment_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest *
        temporal__api__workflowservice__v1__create_worker_deployment_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__create_worker_deployment_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse methods */
 void   temporal__api__workflowservice__v1__create_worker_deployment_response__init
                      (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse         *message);
-size_t temporal__api__workflowservice__v1__create_worker_deployment_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse   *message);
-size_t temporal__api__workflowservice__v1__create_worker_deployment_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__create_worker_deployment_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse *
        temporal__api__workflowservice__v1__create_worker_deployment_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__create_worker_deployment_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest methods */
 void   temporal__api__workflowservice__v1__describe_worker_deployment_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest         *message);
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest   *message);
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest *
        temporal__api__workflowservice__v1__describe_worker_deployment_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_worker_deployment_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse methods */
 void   temporal__api__workflowservice__v1__describe_worker_deployment_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse         *message);
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse   *message);
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse *
        temporal__api__workflowservice__v1__describe_worker_deployment_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_worker_deployment_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest methods */
 void   temporal__api__workflowservice__v1__list_worker_deployments_request__init
                      (Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest         *message);
-size_t temporal__api__workflowservice__v1__list_worker_deployments_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest   *message);
-size_t temporal__api__workflowservice__v1__list_worker_deployments_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_worker_deployments_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest *
        temporal__api__workflowservice__v1__list_worker_deployments_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_worker_deployments_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse__WorkerDeploymentSummary methods */
 void   temporal__api__workflowservice__v1__list_worker_deployments_response__worker_deployment_summary__init
                      (Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse__WorkerDeploymentSummary         *message);
 /* Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse methods */
 void   temporal__api__workflowservice__v1__list_worker_deployments_response__init
                      (Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse         *message);
-size_t temporal__api__workflowservice__v1__list_worker_deployments_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse   *message);
-size_t temporal__api__workflowservice__v1__list_worker_deployments_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_worker_deployments_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse *
        temporal__api__workflowservice__v1__list_worker_deployments_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_worker_deployments_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest methods */
 void   temporal__api__workflowservice__v1__delete_worker_deployment_request__init
                      (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest         *message);
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest   *message);
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest *
        temporal__api__workflowservice__v1__delete_worker_deployment_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__delete_worker_deployment_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse methods */
 void   temporal__api__workflowservice__v1__delete_worker_deployment_response__init
                      (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse         *message);
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse   *message);
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse *
        temporal__api__workflowservice__v1__delete_worker_deployment_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__delete_worker_deployment_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest methods */
 void   temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__init
                      (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest         *message);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest   *message);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__pack
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest *
        temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse methods */
 void   temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__init
                      (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse         *message);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse   *message);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__pack
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse *
        temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest methods */
 void   temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__init
                      (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest         *message);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest   *message);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__pack
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest *
        temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse methods */
 void   temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__init
                      (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse         *message);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse   *message);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__pack
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse *
        temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest methods */
 void   temporal__api__workflowservice__v1__set_worker_deployment_manager_request__init
                      (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest         *message);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_manager_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest   *message);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_manager_request__pack
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_manager_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest *
        temporal__api__workflowservice__v1__set_worker_deployment_manager_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__set_worker_deployment_manager_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse methods */
 void   temporal__api__workflowservice__v1__set_worker_deployment_manager_response__init
                      (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse         *message);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_manager_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse   *message);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_manager_response__pack
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__set_worker_deployment_manager_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse *
        temporal__api__workflowservice__v1__set_worker_deployment_manager_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__set_worker_deployment_manager_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest methods */
 void   temporal__api__workflowservice__v1__create_worker_deployment_version_request__init
                      (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest         *message);
-size_t temporal__api__workflowservice__v1__create_worker_deployment_version_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest   *message);
-size_t temporal__api__workflowservice__v1__create_worker_deployment_version_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__create_worker_deployment_version_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest *
        temporal__api__workflowservice__v1__create_worker_deployment_version_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__create_worker_deployment_version_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse methods */
 void   temporal__api__workflowservice__v1__create_worker_deployment_version_response__init
                      (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse         *message);
-size_t temporal__api__workflowservice__v1__create_worker_deployment_version_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse   *message);
-size_t temporal__api__workflowservice__v1__create_worker_deployment_version_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__create_worker_deployment_version_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse *
        temporal__api__workflowservice__v1__create_worker_deployment_version_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__create_worker_deployment_version_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest methods */
 void   temporal__api__workflowservice__v1__describe_worker_deployment_version_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest         *message);
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_version_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest   *message);
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_version_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_version_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest *
        temporal__api__workflowservice__v1__describe_worker_deployment_version_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_worker_deployment_version_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse__VersionTaskQueue__StatsByPriorityKeyEntry methods */
 void   temporal__api__workflowservice__v1__describe_worker_deployment_version_response__version_task_queue__stats_by_priority_key_entry__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse__VersionTaskQueue__StatsByPriorityKeyEntry         *message);
@@ -749,139 +562,62 @@ void   temporal__api__workflowservice__v1__describe_worker_deployment_version_re
 /* Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse methods */
 void   temporal__api__workflowservice__v1__describe_worker_deployment_version_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse         *message);
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_version_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse   *message);
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_version_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_worker_deployment_version_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse *
        temporal__api__workflowservice__v1__describe_worker_deployment_version_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_worker_deployment_version_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest methods */
 void   temporal__api__workflowservice__v1__delete_worker_deployment_version_request__init
                      (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest         *message);
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_version_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest   *message);
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_version_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_version_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest *
        temporal__api__workflowservice__v1__delete_worker_deployment_version_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__delete_worker_deployment_version_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse methods */
 void   temporal__api__workflowservice__v1__delete_worker_deployment_version_response__init
                      (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse         *message);
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_version_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse   *message);
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_version_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__delete_worker_deployment_version_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse *
        temporal__api__workflowservice__v1__delete_worker_deployment_version_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__delete_worker_deployment_version_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest__UpsertEntriesEntry methods */
 void   temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__upsert_entries_entry__init
                      (Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest__UpsertEntriesEntry         *message);
 /* Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest methods */
 void   temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest         *message);
-size_t temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest   *message);
-size_t temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest *
        temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse methods */
 void   temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse         *message);
-size_t temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse   *message);
-size_t temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse *
        temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest methods */
 void   temporal__api__workflowservice__v1__update_workflow_execution_options_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest         *message);
-size_t temporal__api__workflowservice__v1__update_workflow_execution_options_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest   *message);
-size_t temporal__api__workflowservice__v1__update_workflow_execution_options_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_workflow_execution_options_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest *
        temporal__api__workflowservice__v1__update_workflow_execution_options_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_workflow_execution_options_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse methods */
 void   temporal__api__workflowservice__v1__update_workflow_execution_options_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse         *message);
-size_t temporal__api__workflowservice__v1__update_workflow_execution_options_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse   *message);
-size_t temporal__api__workflowservice__v1__update_workflow_execution_options_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_workflow_execution_options_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse *
        temporal__api__workflowservice__v1__update_workflow_execution_options_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_workflow_execution_options_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest_Closure)

@@ -124,139 +124,62 @@ struct  Temporal__Api__Errordetails__V1__ResourceExhaustedFailure
 /* Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure methods */
 void   temporal__api__errordetails__v1__workflow_execution_already_started_failure__init
                      (Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure         *message);
-size_t temporal__api__errordetails__v1__workflow_execution_already_started_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure   *message);
-size_t temporal__api__errordetails__v1__workflow_execution_already_started_failure__pack
-                     (const Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure   *message,
-                      uint8_t             *out);
-size_t temporal__api__errordetails__v1__workflow_execution_already_started_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure *
        temporal__api__errordetails__v1__workflow_execution_already_started_failure__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__errordetails__v1__workflow_execution_already_started_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure methods */
 void   temporal__api__errordetails__v1__activity_execution_already_started_failure__init
                      (Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure         *message);
-size_t temporal__api__errordetails__v1__activity_execution_already_started_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure   *message);
-size_t temporal__api__errordetails__v1__activity_execution_already_started_failure__pack
-                     (const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure   *message,
-                      uint8_t             *out);
-size_t temporal__api__errordetails__v1__activity_execution_already_started_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *
        temporal__api__errordetails__v1__activity_execution_already_started_failure__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__errordetails__v1__activity_execution_already_started_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Errordetails__V1__QueryFailedFailure methods */
 void   temporal__api__errordetails__v1__query_failed_failure__init
                      (Temporal__Api__Errordetails__V1__QueryFailedFailure         *message);
-size_t temporal__api__errordetails__v1__query_failed_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__QueryFailedFailure   *message);
-size_t temporal__api__errordetails__v1__query_failed_failure__pack
-                     (const Temporal__Api__Errordetails__V1__QueryFailedFailure   *message,
-                      uint8_t             *out);
-size_t temporal__api__errordetails__v1__query_failed_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__QueryFailedFailure   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Errordetails__V1__QueryFailedFailure *
        temporal__api__errordetails__v1__query_failed_failure__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__errordetails__v1__query_failed_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__QueryFailedFailure *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure methods */
 void   temporal__api__errordetails__v1__namespace_not_found_failure__init
                      (Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure         *message);
-size_t temporal__api__errordetails__v1__namespace_not_found_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure   *message);
-size_t temporal__api__errordetails__v1__namespace_not_found_failure__pack
-                     (const Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure   *message,
-                      uint8_t             *out);
-size_t temporal__api__errordetails__v1__namespace_not_found_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure *
        temporal__api__errordetails__v1__namespace_not_found_failure__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__errordetails__v1__namespace_not_found_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure methods */
 void   temporal__api__errordetails__v1__namespace_invalid_state_failure__init
                      (Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure         *message);
-size_t temporal__api__errordetails__v1__namespace_invalid_state_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure   *message);
-size_t temporal__api__errordetails__v1__namespace_invalid_state_failure__pack
-                     (const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure   *message,
-                      uint8_t             *out);
-size_t temporal__api__errordetails__v1__namespace_invalid_state_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *
        temporal__api__errordetails__v1__namespace_invalid_state_failure__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__errordetails__v1__namespace_invalid_state_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__OperationStatus methods */
 void   temporal__api__errordetails__v1__multi_operation_execution_failure__operation_status__init
                      (Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__OperationStatus         *message);
 /* Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure methods */
 void   temporal__api__errordetails__v1__multi_operation_execution_failure__init
                      (Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure         *message);
-size_t temporal__api__errordetails__v1__multi_operation_execution_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure   *message);
-size_t temporal__api__errordetails__v1__multi_operation_execution_failure__pack
-                     (const Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure   *message,
-                      uint8_t             *out);
-size_t temporal__api__errordetails__v1__multi_operation_execution_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure *
        temporal__api__errordetails__v1__multi_operation_execution_failure__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__errordetails__v1__multi_operation_execution_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Errordetails__V1__ResourceExhaustedFailure methods */
 void   temporal__api__errordetails__v1__resource_exhausted_failure__init
                      (Temporal__Api__Errordetails__V1__ResourceExhaustedFailure         *message);
-size_t temporal__api__errordetails__v1__resource_exhausted_failure__get_packed_size
-                     (const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure   *message);
-size_t temporal__api__errordetails__v1__resource_exhausted_failure__pack
-                     (const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure   *message,
-                      uint8_t             *out);
-size_t temporal__api__errordetails__v1__resource_exhausted_failure__pack_to_buffer
-                     (const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *
        temporal__api__errordetails__v1__resource_exhausted_failure__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__errordetails__v1__resource_exhausted_failure__free_unpacked
-                     (Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure_Closure)

@@ -138,117 +138,51 @@ struct  Temporal__Api__Failure__V1__NexusHandlerFailureInfo
 /* Temporal__Api__Failure__V1__Failure methods */
 void   temporal__api__failure__v1__failure__init
                      (Temporal__Api__Failure__V1__Failure         *message);
-size_t temporal__api__failure__v1__failure__get_packed_size
-                     (const Temporal__Api__Failure__V1__Failure   *message);
-size_t temporal__api__failure__v1__failure__pack
-                     (const Temporal__Api__Failure__V1__Failure   *message,
-                      uint8_t             *out);
-size_t temporal__api__failure__v1__failure__pack_to_buffer
-                     (const Temporal__Api__Failure__V1__Failure   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Failure__V1__Failure *
        temporal__api__failure__v1__failure__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__failure__v1__failure__free_unpacked
-                     (Temporal__Api__Failure__V1__Failure *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Failure__V1__ApplicationFailureInfo methods */
 void   temporal__api__failure__v1__application_failure_info__init
                      (Temporal__Api__Failure__V1__ApplicationFailureInfo         *message);
-size_t temporal__api__failure__v1__application_failure_info__get_packed_size
-                     (const Temporal__Api__Failure__V1__ApplicationFailureInfo   *message);
-size_t temporal__api__failure__v1__application_failure_info__pack
-                     (const Temporal__Api__Failure__V1__ApplicationFailureInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__failure__v1__application_failure_info__pack_to_buffer
-                     (const Temporal__Api__Failure__V1__ApplicationFailureInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Failure__V1__ApplicationFailureInfo *
        temporal__api__failure__v1__application_failure_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__failure__v1__application_failure_info__free_unpacked
-                     (Temporal__Api__Failure__V1__ApplicationFailureInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Failure__V1__TimeoutFailureInfo methods */
 void   temporal__api__failure__v1__timeout_failure_info__init
                      (Temporal__Api__Failure__V1__TimeoutFailureInfo         *message);
-size_t temporal__api__failure__v1__timeout_failure_info__get_packed_size
-                     (const Temporal__Api__Failure__V1__TimeoutFailureInfo   *message);
-size_t temporal__api__failure__v1__timeout_failure_info__pack
-                     (const Temporal__Api__Failure__V1__TimeoutFailureInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__failure__v1__timeout_failure_info__pack_to_buffer
-                     (const Temporal__Api__Failure__V1__TimeoutFailureInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Failure__V1__TimeoutFailureInfo *
        temporal__api__failure__v1__timeout_failure_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__failure__v1__timeout_failure_info__free_unpacked
-                     (Temporal__Api__Failure__V1__TimeoutFailureInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Failure__V1__ServerFailureInfo methods */
 void   temporal__api__failure__v1__server_failure_info__init
                      (Temporal__Api__Failure__V1__ServerFailureInfo         *message);
-size_t temporal__api__failure__v1__server_failure_info__get_packed_size
-                     (const Temporal__Api__Failure__V1__ServerFailureInfo   *message);
-size_t temporal__api__failure__v1__server_failure_info__pack
-                     (const Temporal__Api__Failure__V1__ServerFailureInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__failure__v1__server_failure_info__pack_to_buffer
-                     (const Temporal__Api__Failure__V1__ServerFailureInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Failure__V1__ServerFailureInfo *
        temporal__api__failure__v1__server_failure_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__failure__v1__server_failure_info__free_unpacked
-                     (Temporal__Api__Failure__V1__ServerFailureInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Failure__V1__NexusOperationFailureInfo methods */
 void   temporal__api__failure__v1__nexus_operation_failure_info__init
                      (Temporal__Api__Failure__V1__NexusOperationFailureInfo         *message);
-size_t temporal__api__failure__v1__nexus_operation_failure_info__get_packed_size
-                     (const Temporal__Api__Failure__V1__NexusOperationFailureInfo   *message);
-size_t temporal__api__failure__v1__nexus_operation_failure_info__pack
-                     (const Temporal__Api__Failure__V1__NexusOperationFailureInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__failure__v1__nexus_operation_failure_info__pack_to_buffer
-                     (const Temporal__Api__Failure__V1__NexusOperationFailureInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Failure__V1__NexusOperationFailureInfo *
        temporal__api__failure__v1__nexus_operation_failure_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__failure__v1__nexus_operation_failure_info__free_unpacked
-                     (Temporal__Api__Failure__V1__NexusOperationFailureInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Failure__V1__NexusHandlerFailureInfo methods */
 void   temporal__api__failure__v1__nexus_handler_failure_info__init
                      (Temporal__Api__Failure__V1__NexusHandlerFailureInfo         *message);
-size_t temporal__api__failure__v1__nexus_handler_failure_info__get_packed_size
-                     (const Temporal__Api__Failure__V1__NexusHandlerFailureInfo   *message);
-size_t temporal__api__failure__v1__nexus_handler_failure_info__pack
-                     (const Temporal__Api__Failure__V1__NexusHandlerFailureInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__failure__v1__nexus_handler_failure_info__pack_to_buffer
-                     (const Temporal__Api__Failure__V1__NexusHandlerFailureInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Failure__V1__NexusHandlerFailureInfo *
        temporal__api__failure__v1__nexus_handler_failure_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__failure__v1__nexus_handler_failure_info__free_unpacked
-                     (Temporal__Api__Failure__V1__NexusHandlerFailureInfo *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Failure__V1__Failure_Closure)

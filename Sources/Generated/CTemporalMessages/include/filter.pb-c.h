@@ -76,79 +76,35 @@ struct  Temporal__Api__Filter__V1__StatusFilter
 /* Temporal__Api__Filter__V1__WorkflowExecutionFilter methods */
 void   temporal__api__filter__v1__workflow_execution_filter__init
                      (Temporal__Api__Filter__V1__WorkflowExecutionFilter         *message);
-size_t temporal__api__filter__v1__workflow_execution_filter__get_packed_size
-                     (const Temporal__Api__Filter__V1__WorkflowExecutionFilter   *message);
-size_t temporal__api__filter__v1__workflow_execution_filter__pack
-                     (const Temporal__Api__Filter__V1__WorkflowExecutionFilter   *message,
-                      uint8_t             *out);
-size_t temporal__api__filter__v1__workflow_execution_filter__pack_to_buffer
-                     (const Temporal__Api__Filter__V1__WorkflowExecutionFilter   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Filter__V1__WorkflowExecutionFilter *
        temporal__api__filter__v1__workflow_execution_filter__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__filter__v1__workflow_execution_filter__free_unpacked
-                     (Temporal__Api__Filter__V1__WorkflowExecutionFilter *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Filter__V1__WorkflowTypeFilter methods */
 void   temporal__api__filter__v1__workflow_type_filter__init
                      (Temporal__Api__Filter__V1__WorkflowTypeFilter         *message);
-size_t temporal__api__filter__v1__workflow_type_filter__get_packed_size
-                     (const Temporal__Api__Filter__V1__WorkflowTypeFilter   *message);
-size_t temporal__api__filter__v1__workflow_type_filter__pack
-                     (const Temporal__Api__Filter__V1__WorkflowTypeFilter   *message,
-                      uint8_t             *out);
-size_t temporal__api__filter__v1__workflow_type_filter__pack_to_buffer
-                     (const Temporal__Api__Filter__V1__WorkflowTypeFilter   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Filter__V1__WorkflowTypeFilter *
        temporal__api__filter__v1__workflow_type_filter__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__filter__v1__workflow_type_filter__free_unpacked
-                     (Temporal__Api__Filter__V1__WorkflowTypeFilter *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Filter__V1__StartTimeFilter methods */
 void   temporal__api__filter__v1__start_time_filter__init
                      (Temporal__Api__Filter__V1__StartTimeFilter         *message);
-size_t temporal__api__filter__v1__start_time_filter__get_packed_size
-                     (const Temporal__Api__Filter__V1__StartTimeFilter   *message);
-size_t temporal__api__filter__v1__start_time_filter__pack
-                     (const Temporal__Api__Filter__V1__StartTimeFilter   *message,
-                      uint8_t             *out);
-size_t temporal__api__filter__v1__start_time_filter__pack_to_buffer
-                     (const Temporal__Api__Filter__V1__StartTimeFilter   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Filter__V1__StartTimeFilter *
        temporal__api__filter__v1__start_time_filter__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__filter__v1__start_time_filter__free_unpacked
-                     (Temporal__Api__Filter__V1__StartTimeFilter *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Filter__V1__StatusFilter methods */
 void   temporal__api__filter__v1__status_filter__init
                      (Temporal__Api__Filter__V1__StatusFilter         *message);
-size_t temporal__api__filter__v1__status_filter__get_packed_size
-                     (const Temporal__Api__Filter__V1__StatusFilter   *message);
-size_t temporal__api__filter__v1__status_filter__pack
-                     (const Temporal__Api__Filter__V1__StatusFilter   *message,
-                      uint8_t             *out);
-size_t temporal__api__filter__v1__status_filter__pack_to_buffer
-                     (const Temporal__Api__Filter__V1__StatusFilter   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Filter__V1__StatusFilter *
        temporal__api__filter__v1__status_filter__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__filter__v1__status_filter__free_unpacked
-                     (Temporal__Api__Filter__V1__StatusFilter *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Filter__V1__WorkflowExecutionFilter_Closure)

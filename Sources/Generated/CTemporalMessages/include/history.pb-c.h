@@ -1090,1092 +1090,465 @@ struct  Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttribu
 /* Temporal__Api__History__V1__HistoryEvent methods */
 void   temporal__api__history__v1__history_event__init
                      (Temporal__Api__History__V1__HistoryEvent         *message);
-size_t temporal__api__history__v1__history_event__get_packed_size
-                     (const Temporal__Api__History__V1__HistoryEvent   *message);
-size_t temporal__api__history__v1__history_event__pack
-                     (const Temporal__Api__History__V1__HistoryEvent   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__history_event__pack_to_buffer
-                     (const Temporal__Api__History__V1__HistoryEvent   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__HistoryEvent *
        temporal__api__history__v1__history_event__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__history_event__free_unpacked
-                     (Temporal__Api__History__V1__HistoryEvent *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_started_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_started_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_started_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_started_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes *
        temporal__api__history__v1__workflow_execution_started_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_started_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_completed_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes *
        temporal__api__history__v1__workflow_execution_completed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_failed_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes *
        temporal__api__history__v1__workflow_execution_failed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_timed_out_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_timed_out_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_timed_out_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_timed_out_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes *
        temporal__api__history__v1__workflow_execution_timed_out_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_timed_out_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionTimedOutEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes *
        temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes methods */
 void   temporal__api__history__v1__workflow_task_scheduled_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_task_scheduled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_task_scheduled_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_task_scheduled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes *
        temporal__api__history__v1__workflow_task_scheduled_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_task_scheduled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes methods */
 void   temporal__api__history__v1__workflow_task_started_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_task_started_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_task_started_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_task_started_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes *
        temporal__api__history__v1__workflow_task_started_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_task_started_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes methods */
 void   temporal__api__history__v1__workflow_task_completed_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_task_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_task_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_task_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes *
        temporal__api__history__v1__workflow_task_completed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_task_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes methods */
 void   temporal__api__history__v1__workflow_task_timed_out_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_task_timed_out_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_task_timed_out_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_task_timed_out_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes *
        temporal__api__history__v1__workflow_task_timed_out_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_task_timed_out_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes methods */
 void   temporal__api__history__v1__workflow_task_failed_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_task_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_task_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_task_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes *
        temporal__api__history__v1__workflow_task_failed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_task_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowTaskFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes methods */
 void   temporal__api__history__v1__activity_task_scheduled_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes         *message);
-size_t temporal__api__history__v1__activity_task_scheduled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes   *message);
-size_t temporal__api__history__v1__activity_task_scheduled_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__activity_task_scheduled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes *
        temporal__api__history__v1__activity_task_scheduled_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__activity_task_scheduled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskScheduledEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ActivityTaskStartedEventAttributes methods */
 void   temporal__api__history__v1__activity_task_started_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskStartedEventAttributes         *message);
-size_t temporal__api__history__v1__activity_task_started_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskStartedEventAttributes   *message);
-size_t temporal__api__history__v1__activity_task_started_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskStartedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__activity_task_started_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskStartedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ActivityTaskStartedEventAttributes *
        temporal__api__history__v1__activity_task_started_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__activity_task_started_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskStartedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes methods */
 void   temporal__api__history__v1__activity_task_completed_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes         *message);
-size_t temporal__api__history__v1__activity_task_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes   *message);
-size_t temporal__api__history__v1__activity_task_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__activity_task_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes *
        temporal__api__history__v1__activity_task_completed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__activity_task_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ActivityTaskFailedEventAttributes methods */
 void   temporal__api__history__v1__activity_task_failed_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskFailedEventAttributes         *message);
-size_t temporal__api__history__v1__activity_task_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskFailedEventAttributes   *message);
-size_t temporal__api__history__v1__activity_task_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskFailedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__activity_task_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskFailedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ActivityTaskFailedEventAttributes *
        temporal__api__history__v1__activity_task_failed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__activity_task_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes methods */
 void   temporal__api__history__v1__activity_task_timed_out_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes         *message);
-size_t temporal__api__history__v1__activity_task_timed_out_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes   *message);
-size_t temporal__api__history__v1__activity_task_timed_out_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__activity_task_timed_out_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes *
        temporal__api__history__v1__activity_task_timed_out_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__activity_task_timed_out_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskTimedOutEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes methods */
 void   temporal__api__history__v1__activity_task_cancel_requested_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes         *message);
-size_t temporal__api__history__v1__activity_task_cancel_requested_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes   *message);
-size_t temporal__api__history__v1__activity_task_cancel_requested_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__activity_task_cancel_requested_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes *
        temporal__api__history__v1__activity_task_cancel_requested_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__activity_task_cancel_requested_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskCancelRequestedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes methods */
 void   temporal__api__history__v1__activity_task_canceled_event_attributes__init
                      (Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes         *message);
-size_t temporal__api__history__v1__activity_task_canceled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes   *message);
-size_t temporal__api__history__v1__activity_task_canceled_event_attributes__pack
-                     (const Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__activity_task_canceled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes *
        temporal__api__history__v1__activity_task_canceled_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__activity_task_canceled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ActivityTaskCanceledEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__TimerStartedEventAttributes methods */
 void   temporal__api__history__v1__timer_started_event_attributes__init
                      (Temporal__Api__History__V1__TimerStartedEventAttributes         *message);
-size_t temporal__api__history__v1__timer_started_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__TimerStartedEventAttributes   *message);
-size_t temporal__api__history__v1__timer_started_event_attributes__pack
-                     (const Temporal__Api__History__V1__TimerStartedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__timer_started_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__TimerStartedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__TimerStartedEventAttributes *
        temporal__api__history__v1__timer_started_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__timer_started_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__TimerStartedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__TimerFiredEventAttributes methods */
 void   temporal__api__history__v1__timer_fired_event_attributes__init
                      (Temporal__Api__History__V1__TimerFiredEventAttributes         *message);
-size_t temporal__api__history__v1__timer_fired_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__TimerFiredEventAttributes   *message);
-size_t temporal__api__history__v1__timer_fired_event_attributes__pack
-                     (const Temporal__Api__History__V1__TimerFiredEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__timer_fired_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__TimerFiredEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__TimerFiredEventAttributes *
        temporal__api__history__v1__timer_fired_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__timer_fired_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__TimerFiredEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__TimerCanceledEventAttributes methods */
 void   temporal__api__history__v1__timer_canceled_event_attributes__init
                      (Temporal__Api__History__V1__TimerCanceledEventAttributes         *message);
-size_t temporal__api__history__v1__timer_canceled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__TimerCanceledEventAttributes   *message);
-size_t temporal__api__history__v1__timer_canceled_event_attributes__pack
-                     (const Temporal__Api__History__V1__TimerCanceledEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__timer_canceled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__TimerCanceledEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__TimerCanceledEventAttributes *
        temporal__api__history__v1__timer_canceled_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__timer_canceled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__TimerCanceledEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__MarkerRecordedEventAttributes__DetailsEntry methods */
 void   temporal__api__history__v1__marker_recorded_event_attributes__details_entry__init
                      (Temporal__Api__History__V1__MarkerRecordedEventAttributes__DetailsEntry         *message);
 /* Temporal__Api__History__V1__MarkerRecordedEventAttributes methods */
 void   temporal__api__history__v1__marker_recorded_event_attributes__init
                      (Temporal__Api__History__V1__MarkerRecordedEventAttributes         *message);
-size_t temporal__api__history__v1__marker_recorded_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__MarkerRecordedEventAttributes   *message);
-size_t temporal__api__history__v1__marker_recorded_event_attributes__pack
-                     (const Temporal__Api__History__V1__MarkerRecordedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__marker_recorded_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__MarkerRecordedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__MarkerRecordedEventAttributes *
        temporal__api__history__v1__marker_recorded_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__marker_recorded_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__MarkerRecordedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_signaled_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_signaled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_signaled_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_signaled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes *
        temporal__api__history__v1__workflow_execution_signaled_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_signaled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_paused_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_paused_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_paused_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_paused_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *
        temporal__api__history__v1__workflow_execution_paused_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_paused_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_unpaused_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_unpaused_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_unpaused_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_unpaused_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *
        temporal__api__history__v1__workflow_execution_unpaused_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_unpaused_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_terminated_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_terminated_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_terminated_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_terminated_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes *
        temporal__api__history__v1__workflow_execution_terminated_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_terminated_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes *
        temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_canceled_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_canceled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_canceled_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_canceled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes *
        temporal__api__history__v1__workflow_execution_canceled_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_canceled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes methods */
 void   temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__init
                      (Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes         *message);
-size_t temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes   *message);
-size_t temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__pack
-                     (const Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes *
        temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__upsert_workflow_search_attributes_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__UpsertWorkflowSearchAttributesEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes methods */
 void   temporal__api__history__v1__workflow_properties_modified_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_properties_modified_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_properties_modified_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_properties_modified_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes *
        temporal__api__history__v1__workflow_properties_modified_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_properties_modified_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowPropertiesModifiedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes methods */
 void   temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__init
                      (Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes         *message);
-size_t temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes   *message);
-size_t temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__pack
-                     (const Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes *
        temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes methods */
 void   temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__init
                      (Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes         *message);
-size_t temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes   *message);
-size_t temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes *
        temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__start_child_workflow_execution_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes methods */
 void   temporal__api__history__v1__child_workflow_execution_started_event_attributes__init
                      (Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes         *message);
-size_t temporal__api__history__v1__child_workflow_execution_started_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes   *message);
-size_t temporal__api__history__v1__child_workflow_execution_started_event_attributes__pack
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__child_workflow_execution_started_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes *
        temporal__api__history__v1__child_workflow_execution_started_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__child_workflow_execution_started_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ChildWorkflowExecutionStartedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes methods */
 void   temporal__api__history__v1__child_workflow_execution_completed_event_attributes__init
                      (Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes         *message);
-size_t temporal__api__history__v1__child_workflow_execution_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes   *message);
-size_t temporal__api__history__v1__child_workflow_execution_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__child_workflow_execution_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes *
        temporal__api__history__v1__child_workflow_execution_completed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__child_workflow_execution_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ChildWorkflowExecutionCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes methods */
 void   temporal__api__history__v1__child_workflow_execution_failed_event_attributes__init
                      (Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes         *message);
-size_t temporal__api__history__v1__child_workflow_execution_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes   *message);
-size_t temporal__api__history__v1__child_workflow_execution_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__child_workflow_execution_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes *
        temporal__api__history__v1__child_workflow_execution_failed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__child_workflow_execution_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ChildWorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes methods */
 void   temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__init
                      (Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes         *message);
-size_t temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes   *message);
-size_t temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__pack
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes *
        temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__child_workflow_execution_canceled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ChildWorkflowExecutionCanceledEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes methods */
 void   temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__init
                      (Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes         *message);
-size_t temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes   *message);
-size_t temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__pack
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes *
        temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__child_workflow_execution_timed_out_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ChildWorkflowExecutionTimedOutEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes methods */
 void   temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__init
                      (Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes         *message);
-size_t temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes   *message);
-size_t temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__pack
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes *
        temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__child_workflow_execution_terminated_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ChildWorkflowExecutionTerminatedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes methods */
 void   temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__init
                      (Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes         *message);
-size_t temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes   *message);
-size_t temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__pack
-                     (const Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes *
        temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__signal_external_workflow_execution_initiated_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__SignalExternalWorkflowExecutionInitiatedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes methods */
 void   temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__init
                      (Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes         *message);
-size_t temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes   *message);
-size_t temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes *
        temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__signal_external_workflow_execution_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__SignalExternalWorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes methods */
 void   temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__init
                      (Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes         *message);
-size_t temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes   *message);
-size_t temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__pack
-                     (const Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes *
        temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__external_workflow_execution_signaled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes methods */
 void   temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__init
                      (Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes         *message);
-size_t temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes   *message);
-size_t temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__pack
-                     (const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes *
        temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes methods */
 void   temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__init
                      (Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes         *message);
-size_t temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes   *message);
-size_t temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes *
        temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes methods */
 void   temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__init
                      (Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes         *message);
-size_t temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes   *message);
-size_t temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__pack
-                     (const Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes *
        temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_options_updated_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_options_updated_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_options_updated_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_options_updated_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *
        temporal__api__history__v1__workflow_execution_options_updated_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_options_updated_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry methods */
 void   temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__init
                      (Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry         *message);
 /* Temporal__Api__History__V1__NexusOperationScheduledEventAttributes methods */
 void   temporal__api__history__v1__nexus_operation_scheduled_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationScheduledEventAttributes         *message);
-size_t temporal__api__history__v1__nexus_operation_scheduled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes   *message);
-size_t temporal__api__history__v1__nexus_operation_scheduled_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__nexus_operation_scheduled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *
        temporal__api__history__v1__nexus_operation_scheduled_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__nexus_operation_scheduled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__NexusOperationStartedEventAttributes methods */
 void   temporal__api__history__v1__nexus_operation_started_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationStartedEventAttributes         *message);
-size_t temporal__api__history__v1__nexus_operation_started_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationStartedEventAttributes   *message);
-size_t temporal__api__history__v1__nexus_operation_started_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationStartedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__nexus_operation_started_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationStartedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__NexusOperationStartedEventAttributes *
        temporal__api__history__v1__nexus_operation_started_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__nexus_operation_started_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationStartedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__NexusOperationCompletedEventAttributes methods */
 void   temporal__api__history__v1__nexus_operation_completed_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationCompletedEventAttributes         *message);
-size_t temporal__api__history__v1__nexus_operation_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes   *message);
-size_t temporal__api__history__v1__nexus_operation_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__nexus_operation_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *
        temporal__api__history__v1__nexus_operation_completed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__nexus_operation_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__NexusOperationFailedEventAttributes methods */
 void   temporal__api__history__v1__nexus_operation_failed_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationFailedEventAttributes         *message);
-size_t temporal__api__history__v1__nexus_operation_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationFailedEventAttributes   *message);
-size_t temporal__api__history__v1__nexus_operation_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationFailedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__nexus_operation_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationFailedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__NexusOperationFailedEventAttributes *
        temporal__api__history__v1__nexus_operation_failed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__nexus_operation_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__NexusOperationCanceledEventAttributes methods */
 void   temporal__api__history__v1__nexus_operation_canceled_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationCanceledEventAttributes         *message);
-size_t temporal__api__history__v1__nexus_operation_canceled_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes   *message);
-size_t temporal__api__history__v1__nexus_operation_canceled_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__nexus_operation_canceled_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *
        temporal__api__history__v1__nexus_operation_canceled_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__nexus_operation_canceled_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes methods */
 void   temporal__api__history__v1__nexus_operation_timed_out_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes         *message);
-size_t temporal__api__history__v1__nexus_operation_timed_out_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes   *message);
-size_t temporal__api__history__v1__nexus_operation_timed_out_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__nexus_operation_timed_out_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *
        temporal__api__history__v1__nexus_operation_timed_out_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__nexus_operation_timed_out_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes methods */
 void   temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes         *message);
-size_t temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes   *message);
-size_t temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *
        temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes methods */
 void   temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes         *message);
-size_t temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes   *message);
-size_t temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *
        temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes methods */
 void   temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__init
                      (Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes         *message);
-size_t temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes   *message);
-size_t temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__pack
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *
        temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes *
        temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes *
        temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_update_completed_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes         *message);
-size_t temporal__api__history__v1__workflow_execution_update_completed_event_attributes__get_packed_size
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes   *message);
-size_t temporal__api__history__v1__workflow_execution_update_completed_event_attributes__pack
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__history__v1__workflow_execution_update_completed_event_attributes__pack_to_buffer
-                     (const Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes *
        temporal__api__history__v1__workflow_execution_update_completed_event_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__history__v1__workflow_execution_update_completed_event_attributes__free_unpacked
-                     (Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__History__V1__HistoryEvent_Closure)

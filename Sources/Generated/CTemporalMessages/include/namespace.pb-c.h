@@ -159,63 +159,30 @@ void   temporal__api__namespace__v1__namespace_info__data_entry__init
 /* Temporal__Api__Namespace__V1__NamespaceInfo methods */
 void   temporal__api__namespace__v1__namespace_info__init
                      (Temporal__Api__Namespace__V1__NamespaceInfo         *message);
-size_t temporal__api__namespace__v1__namespace_info__get_packed_size
-                     (const Temporal__Api__Namespace__V1__NamespaceInfo   *message);
-size_t temporal__api__namespace__v1__namespace_info__pack
-                     (const Temporal__Api__Namespace__V1__NamespaceInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__namespace__v1__namespace_info__pack_to_buffer
-                     (const Temporal__Api__Namespace__V1__NamespaceInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Namespace__V1__NamespaceInfo *
        temporal__api__namespace__v1__namespace_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__namespace__v1__namespace_info__free_unpacked
-                     (Temporal__Api__Namespace__V1__NamespaceInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Namespace__V1__NamespaceConfig methods */
 void   temporal__api__namespace__v1__namespace_config__init
                      (Temporal__Api__Namespace__V1__NamespaceConfig         *message);
-size_t temporal__api__namespace__v1__namespace_config__get_packed_size
-                     (const Temporal__Api__Namespace__V1__NamespaceConfig   *message);
-size_t temporal__api__namespace__v1__namespace_config__pack
-                     (const Temporal__Api__Namespace__V1__NamespaceConfig   *message,
-                      uint8_t             *out);
-size_t temporal__api__namespace__v1__namespace_config__pack_to_buffer
-                     (const Temporal__Api__Namespace__V1__NamespaceConfig   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Namespace__V1__NamespaceConfig *
        temporal__api__namespace__v1__namespace_config__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__namespace__v1__namespace_config__free_unpacked
-                     (Temporal__Api__Namespace__V1__NamespaceConfig *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry methods */
 void   temporal__api__namespace__v1__update_namespace_info__data_entry__init
                      (Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry         *message);
 /* Temporal__Api__Namespace__V1__UpdateNamespaceInfo methods */
 void   temporal__api__namespace__v1__update_namespace_info__init
                      (Temporal__Api__Namespace__V1__UpdateNamespaceInfo         *message);
-size_t temporal__api__namespace__v1__update_namespace_info__get_packed_size
-                     (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo   *message);
-size_t temporal__api__namespace__v1__update_namespace_info__pack
-                     (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__namespace__v1__update_namespace_info__pack_to_buffer
-                     (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Namespace__V1__UpdateNamespaceInfo *
        temporal__api__namespace__v1__update_namespace_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__namespace__v1__update_namespace_info__free_unpacked
-                     (Temporal__Api__Namespace__V1__UpdateNamespaceInfo *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities_Closure)

@@ -460,120 +460,54 @@ void   temporal__api__nexus__v1__failure__metadata_entry__init
 /* Temporal__Api__Nexus__V1__Failure methods */
 void   temporal__api__nexus__v1__failure__init
                      (Temporal__Api__Nexus__V1__Failure         *message);
-size_t temporal__api__nexus__v1__failure__get_packed_size
-                     (const Temporal__Api__Nexus__V1__Failure   *message);
-size_t temporal__api__nexus__v1__failure__pack
-                     (const Temporal__Api__Nexus__V1__Failure   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__failure__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__Failure   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__Failure *
        temporal__api__nexus__v1__failure__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__failure__free_unpacked
-                     (Temporal__Api__Nexus__V1__Failure *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__HandlerError methods */
 void   temporal__api__nexus__v1__handler_error__init
                      (Temporal__Api__Nexus__V1__HandlerError         *message);
-size_t temporal__api__nexus__v1__handler_error__get_packed_size
-                     (const Temporal__Api__Nexus__V1__HandlerError   *message);
-size_t temporal__api__nexus__v1__handler_error__pack
-                     (const Temporal__Api__Nexus__V1__HandlerError   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__handler_error__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__HandlerError   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__HandlerError *
        temporal__api__nexus__v1__handler_error__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__handler_error__free_unpacked
-                     (Temporal__Api__Nexus__V1__HandlerError *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__UnsuccessfulOperationError methods */
 void   temporal__api__nexus__v1__unsuccessful_operation_error__init
                      (Temporal__Api__Nexus__V1__UnsuccessfulOperationError         *message);
-size_t temporal__api__nexus__v1__unsuccessful_operation_error__get_packed_size
-                     (const Temporal__Api__Nexus__V1__UnsuccessfulOperationError   *message);
-size_t temporal__api__nexus__v1__unsuccessful_operation_error__pack
-                     (const Temporal__Api__Nexus__V1__UnsuccessfulOperationError   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__unsuccessful_operation_error__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__UnsuccessfulOperationError   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__UnsuccessfulOperationError *
        temporal__api__nexus__v1__unsuccessful_operation_error__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__unsuccessful_operation_error__free_unpacked
-                     (Temporal__Api__Nexus__V1__UnsuccessfulOperationError *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__Link methods */
 void   temporal__api__nexus__v1__link__init
                      (Temporal__Api__Nexus__V1__Link         *message);
-size_t temporal__api__nexus__v1__link__get_packed_size
-                     (const Temporal__Api__Nexus__V1__Link   *message);
-size_t temporal__api__nexus__v1__link__pack
-                     (const Temporal__Api__Nexus__V1__Link   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__link__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__Link   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__Link *
        temporal__api__nexus__v1__link__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__link__free_unpacked
-                     (Temporal__Api__Nexus__V1__Link *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__StartOperationRequest__CallbackHeaderEntry methods */
 void   temporal__api__nexus__v1__start_operation_request__callback_header_entry__init
                      (Temporal__Api__Nexus__V1__StartOperationRequest__CallbackHeaderEntry         *message);
 /* Temporal__Api__Nexus__V1__StartOperationRequest methods */
 void   temporal__api__nexus__v1__start_operation_request__init
                      (Temporal__Api__Nexus__V1__StartOperationRequest         *message);
-size_t temporal__api__nexus__v1__start_operation_request__get_packed_size
-                     (const Temporal__Api__Nexus__V1__StartOperationRequest   *message);
-size_t temporal__api__nexus__v1__start_operation_request__pack
-                     (const Temporal__Api__Nexus__V1__StartOperationRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__start_operation_request__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__StartOperationRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__StartOperationRequest *
        temporal__api__nexus__v1__start_operation_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__start_operation_request__free_unpacked
-                     (Temporal__Api__Nexus__V1__StartOperationRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__CancelOperationRequest methods */
 void   temporal__api__nexus__v1__cancel_operation_request__init
                      (Temporal__Api__Nexus__V1__CancelOperationRequest         *message);
-size_t temporal__api__nexus__v1__cancel_operation_request__get_packed_size
-                     (const Temporal__Api__Nexus__V1__CancelOperationRequest   *message);
-size_t temporal__api__nexus__v1__cancel_operation_request__pack
-                     (const Temporal__Api__Nexus__V1__CancelOperationRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__cancel_operation_request__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__CancelOperationRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__CancelOperationRequest *
        temporal__api__nexus__v1__cancel_operation_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__cancel_operation_request__free_unpacked
-                     (Temporal__Api__Nexus__V1__CancelOperationRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__Request__Capabilities methods */
 void   temporal__api__nexus__v1__request__capabilities__init
                      (Temporal__Api__Nexus__V1__Request__Capabilities         *message);
@@ -583,22 +517,11 @@ void   temporal__api__nexus__v1__request__header_entry__init
 /* Temporal__Api__Nexus__V1__Request methods */
 void   temporal__api__nexus__v1__request__init
                      (Temporal__Api__Nexus__V1__Request         *message);
-size_t temporal__api__nexus__v1__request__get_packed_size
-                     (const Temporal__Api__Nexus__V1__Request   *message);
-size_t temporal__api__nexus__v1__request__pack
-                     (const Temporal__Api__Nexus__V1__Request   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__request__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__Request   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__Request *
        temporal__api__nexus__v1__request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__request__free_unpacked
-                     (Temporal__Api__Nexus__V1__Request *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__StartOperationResponse__Sync methods */
 void   temporal__api__nexus__v1__start_operation_response__sync__init
                      (Temporal__Api__Nexus__V1__StartOperationResponse__Sync         *message);
@@ -608,98 +531,43 @@ void   temporal__api__nexus__v1__start_operation_response__async__init
 /* Temporal__Api__Nexus__V1__StartOperationResponse methods */
 void   temporal__api__nexus__v1__start_operation_response__init
                      (Temporal__Api__Nexus__V1__StartOperationResponse         *message);
-size_t temporal__api__nexus__v1__start_operation_response__get_packed_size
-                     (const Temporal__Api__Nexus__V1__StartOperationResponse   *message);
-size_t temporal__api__nexus__v1__start_operation_response__pack
-                     (const Temporal__Api__Nexus__V1__StartOperationResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__start_operation_response__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__StartOperationResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__StartOperationResponse *
        temporal__api__nexus__v1__start_operation_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__start_operation_response__free_unpacked
-                     (Temporal__Api__Nexus__V1__StartOperationResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__CancelOperationResponse methods */
 void   temporal__api__nexus__v1__cancel_operation_response__init
                      (Temporal__Api__Nexus__V1__CancelOperationResponse         *message);
-size_t temporal__api__nexus__v1__cancel_operation_response__get_packed_size
-                     (const Temporal__Api__Nexus__V1__CancelOperationResponse   *message);
-size_t temporal__api__nexus__v1__cancel_operation_response__pack
-                     (const Temporal__Api__Nexus__V1__CancelOperationResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__cancel_operation_response__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__CancelOperationResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__CancelOperationResponse *
        temporal__api__nexus__v1__cancel_operation_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__cancel_operation_response__free_unpacked
-                     (Temporal__Api__Nexus__V1__CancelOperationResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__Response methods */
 void   temporal__api__nexus__v1__response__init
                      (Temporal__Api__Nexus__V1__Response         *message);
-size_t temporal__api__nexus__v1__response__get_packed_size
-                     (const Temporal__Api__Nexus__V1__Response   *message);
-size_t temporal__api__nexus__v1__response__pack
-                     (const Temporal__Api__Nexus__V1__Response   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__response__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__Response   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__Response *
        temporal__api__nexus__v1__response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__response__free_unpacked
-                     (Temporal__Api__Nexus__V1__Response *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__Endpoint methods */
 void   temporal__api__nexus__v1__endpoint__init
                      (Temporal__Api__Nexus__V1__Endpoint         *message);
-size_t temporal__api__nexus__v1__endpoint__get_packed_size
-                     (const Temporal__Api__Nexus__V1__Endpoint   *message);
-size_t temporal__api__nexus__v1__endpoint__pack
-                     (const Temporal__Api__Nexus__V1__Endpoint   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__endpoint__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__Endpoint   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__Endpoint *
        temporal__api__nexus__v1__endpoint__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__endpoint__free_unpacked
-                     (Temporal__Api__Nexus__V1__Endpoint *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__EndpointSpec methods */
 void   temporal__api__nexus__v1__endpoint_spec__init
                      (Temporal__Api__Nexus__V1__EndpointSpec         *message);
-size_t temporal__api__nexus__v1__endpoint_spec__get_packed_size
-                     (const Temporal__Api__Nexus__V1__EndpointSpec   *message);
-size_t temporal__api__nexus__v1__endpoint_spec__pack
-                     (const Temporal__Api__Nexus__V1__EndpointSpec   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__endpoint_spec__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__EndpointSpec   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__EndpointSpec *
        temporal__api__nexus__v1__endpoint_spec__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__endpoint_spec__free_unpacked
-                     (Temporal__Api__Nexus__V1__EndpointSpec *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__EndpointTarget__Worker methods */
 void   temporal__api__nexus__v1__endpoint_target__worker__init
                      (Temporal__Api__Nexus__V1__EndpointTarget__Worker         *message);
@@ -709,101 +577,46 @@ void   temporal__api__nexus__v1__endpoint_target__external__init
 /* Temporal__Api__Nexus__V1__EndpointTarget methods */
 void   temporal__api__nexus__v1__endpoint_target__init
                      (Temporal__Api__Nexus__V1__EndpointTarget         *message);
-size_t temporal__api__nexus__v1__endpoint_target__get_packed_size
-                     (const Temporal__Api__Nexus__V1__EndpointTarget   *message);
-size_t temporal__api__nexus__v1__endpoint_target__pack
-                     (const Temporal__Api__Nexus__V1__EndpointTarget   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__endpoint_target__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__EndpointTarget   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__EndpointTarget *
        temporal__api__nexus__v1__endpoint_target__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__endpoint_target__free_unpacked
-                     (Temporal__Api__Nexus__V1__EndpointTarget *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__PropagatedSerializationContext methods */
 void   temporal__api__nexus__v1__propagated_serialization_context__init
                      (Temporal__Api__Nexus__V1__PropagatedSerializationContext         *message);
-size_t temporal__api__nexus__v1__propagated_serialization_context__get_packed_size
-                     (const Temporal__Api__Nexus__V1__PropagatedSerializationContext   *message);
-size_t temporal__api__nexus__v1__propagated_serialization_context__pack
-                     (const Temporal__Api__Nexus__V1__PropagatedSerializationContext   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__propagated_serialization_context__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__PropagatedSerializationContext   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__PropagatedSerializationContext *
        temporal__api__nexus__v1__propagated_serialization_context__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__propagated_serialization_context__free_unpacked
-                     (Temporal__Api__Nexus__V1__PropagatedSerializationContext *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo methods */
 void   temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__init
                      (Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo         *message);
-size_t temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__get_packed_size
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo   *message);
-size_t temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__pack
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *
        temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__free_unpacked
-                     (Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry methods */
 void   temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__init
                      (Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry         *message);
 /* Temporal__Api__Nexus__V1__NexusOperationExecutionInfo methods */
 void   temporal__api__nexus__v1__nexus_operation_execution_info__init
                      (Temporal__Api__Nexus__V1__NexusOperationExecutionInfo         *message);
-size_t temporal__api__nexus__v1__nexus_operation_execution_info__get_packed_size
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo   *message);
-size_t temporal__api__nexus__v1__nexus_operation_execution_info__pack
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__nexus_operation_execution_info__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *
        temporal__api__nexus__v1__nexus_operation_execution_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__nexus_operation_execution_info__free_unpacked
-                     (Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo methods */
 void   temporal__api__nexus__v1__nexus_operation_execution_list_info__init
                      (Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo         *message);
-size_t temporal__api__nexus__v1__nexus_operation_execution_list_info__get_packed_size
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo   *message);
-size_t temporal__api__nexus__v1__nexus_operation_execution_list_info__pack
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__nexus__v1__nexus_operation_execution_list_info__pack_to_buffer
-                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *
        temporal__api__nexus__v1__nexus_operation_execution_list_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__nexus__v1__nexus_operation_execution_list_info__free_unpacked
-                     (Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Nexus__V1__Failure__MetadataEntry_Closure)

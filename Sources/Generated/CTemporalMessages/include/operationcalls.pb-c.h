@@ -305,310 +305,134 @@ void   temporal__api__workflowservice__v1__start_nexus_operation_execution_reque
 /* Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest methods */
 void   temporal__api__workflowservice__v1__start_nexus_operation_execution_request__init
                      (Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__start_nexus_operation_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__start_nexus_operation_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__start_nexus_operation_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest *
        temporal__api__workflowservice__v1__start_nexus_operation_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__start_nexus_operation_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse methods */
 void   temporal__api__workflowservice__v1__start_nexus_operation_execution_response__init
                      (Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__start_nexus_operation_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__start_nexus_operation_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__start_nexus_operation_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse *
        temporal__api__workflowservice__v1__start_nexus_operation_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__start_nexus_operation_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest methods */
 void   temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest *
        temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse methods */
 void   temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse *
        temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest methods */
 void   temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__init
                      (Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest *
        temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse methods */
 void   temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__init
                      (Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse *
        temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest methods */
 void   temporal__api__workflowservice__v1__list_nexus_operation_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest         *message);
-size_t temporal__api__workflowservice__v1__list_nexus_operation_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest   *message);
-size_t temporal__api__workflowservice__v1__list_nexus_operation_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_nexus_operation_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest *
        temporal__api__workflowservice__v1__list_nexus_operation_executions_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_nexus_operation_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse methods */
 void   temporal__api__workflowservice__v1__list_nexus_operation_executions_response__init
                      (Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse         *message);
-size_t temporal__api__workflowservice__v1__list_nexus_operation_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse   *message);
-size_t temporal__api__workflowservice__v1__list_nexus_operation_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_nexus_operation_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse *
        temporal__api__workflowservice__v1__list_nexus_operation_executions_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_nexus_operation_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest methods */
 void   temporal__api__workflowservice__v1__count_nexus_operation_executions_request__init
                      (Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest         *message);
-size_t temporal__api__workflowservice__v1__count_nexus_operation_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest   *message);
-size_t temporal__api__workflowservice__v1__count_nexus_operation_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__count_nexus_operation_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest *
        temporal__api__workflowservice__v1__count_nexus_operation_executions_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__count_nexus_operation_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse__AggregationGroup methods */
 void   temporal__api__workflowservice__v1__count_nexus_operation_executions_response__aggregation_group__init
                      (Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse__AggregationGroup         *message);
 /* Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse methods */
 void   temporal__api__workflowservice__v1__count_nexus_operation_executions_response__init
                      (Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse         *message);
-size_t temporal__api__workflowservice__v1__count_nexus_operation_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse   *message);
-size_t temporal__api__workflowservice__v1__count_nexus_operation_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__count_nexus_operation_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse *
        temporal__api__workflowservice__v1__count_nexus_operation_executions_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__count_nexus_operation_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest methods */
 void   temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__init
                      (Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest *
        temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse methods */
 void   temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__init
                      (Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse *
        temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest methods */
 void   temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__init
                      (Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest *
        temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse methods */
 void   temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__init
                      (Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse *
        temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest methods */
 void   temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__init
                      (Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest *
        temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse methods */
 void   temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__init
                      (Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse *
        temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest__NexusHeaderEntry_Closure)

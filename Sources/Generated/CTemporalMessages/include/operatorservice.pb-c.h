@@ -324,22 +324,11 @@ struct  Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse
 /* Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest methods */
 void   temporal__api__operatorservice__v1__list_search_attributes_request__init
                      (Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest         *message);
-size_t temporal__api__operatorservice__v1__list_search_attributes_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest   *message);
-size_t temporal__api__operatorservice__v1__list_search_attributes_request__pack
-                     (const Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__list_search_attributes_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *
        temporal__api__operatorservice__v1__list_search_attributes_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__list_search_attributes_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse__CustomAttributesEntry methods */
 void   temporal__api__operatorservice__v1__list_search_attributes_response__custom_attributes_entry__init
                      (Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse__CustomAttributesEntry         *message);
@@ -352,386 +341,166 @@ void   temporal__api__operatorservice__v1__list_search_attributes_response__stor
 /* Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse methods */
 void   temporal__api__operatorservice__v1__list_search_attributes_response__init
                      (Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse         *message);
-size_t temporal__api__operatorservice__v1__list_search_attributes_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse   *message);
-size_t temporal__api__operatorservice__v1__list_search_attributes_response__pack
-                     (const Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__list_search_attributes_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse *
        temporal__api__operatorservice__v1__list_search_attributes_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__list_search_attributes_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest__SearchAttributesEntry methods */
 void   temporal__api__operatorservice__v1__add_search_attributes_request__search_attributes_entry__init
                      (Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest__SearchAttributesEntry         *message);
 /* Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest methods */
 void   temporal__api__operatorservice__v1__add_search_attributes_request__init
                      (Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest         *message);
-size_t temporal__api__operatorservice__v1__add_search_attributes_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest   *message);
-size_t temporal__api__operatorservice__v1__add_search_attributes_request__pack
-                     (const Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__add_search_attributes_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest *
        temporal__api__operatorservice__v1__add_search_attributes_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__add_search_attributes_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse methods */
 void   temporal__api__operatorservice__v1__add_search_attributes_response__init
                      (Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse         *message);
-size_t temporal__api__operatorservice__v1__add_search_attributes_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse   *message);
-size_t temporal__api__operatorservice__v1__add_search_attributes_response__pack
-                     (const Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__add_search_attributes_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse *
        temporal__api__operatorservice__v1__add_search_attributes_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__add_search_attributes_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest methods */
 void   temporal__api__operatorservice__v1__remove_search_attributes_request__init
                      (Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest         *message);
-size_t temporal__api__operatorservice__v1__remove_search_attributes_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest   *message);
-size_t temporal__api__operatorservice__v1__remove_search_attributes_request__pack
-                     (const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__remove_search_attributes_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest *
        temporal__api__operatorservice__v1__remove_search_attributes_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__remove_search_attributes_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse methods */
 void   temporal__api__operatorservice__v1__remove_search_attributes_response__init
                      (Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse         *message);
-size_t temporal__api__operatorservice__v1__remove_search_attributes_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse   *message);
-size_t temporal__api__operatorservice__v1__remove_search_attributes_response__pack
-                     (const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__remove_search_attributes_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse *
        temporal__api__operatorservice__v1__remove_search_attributes_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__remove_search_attributes_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest methods */
 void   temporal__api__operatorservice__v1__delete_namespace_request__init
                      (Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest         *message);
-size_t temporal__api__operatorservice__v1__delete_namespace_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest   *message);
-size_t temporal__api__operatorservice__v1__delete_namespace_request__pack
-                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__delete_namespace_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *
        temporal__api__operatorservice__v1__delete_namespace_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__delete_namespace_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse methods */
 void   temporal__api__operatorservice__v1__delete_namespace_response__init
                      (Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse         *message);
-size_t temporal__api__operatorservice__v1__delete_namespace_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse   *message);
-size_t temporal__api__operatorservice__v1__delete_namespace_response__pack
-                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__delete_namespace_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *
        temporal__api__operatorservice__v1__delete_namespace_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__delete_namespace_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__ListClustersRequest methods */
 void   temporal__api__operatorservice__v1__list_clusters_request__init
                      (Temporal__Api__Operatorservice__V1__ListClustersRequest         *message);
-size_t temporal__api__operatorservice__v1__list_clusters_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ListClustersRequest   *message);
-size_t temporal__api__operatorservice__v1__list_clusters_request__pack
-                     (const Temporal__Api__Operatorservice__V1__ListClustersRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__list_clusters_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ListClustersRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__ListClustersRequest *
        temporal__api__operatorservice__v1__list_clusters_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__list_clusters_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ListClustersRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__ListClustersResponse methods */
 void   temporal__api__operatorservice__v1__list_clusters_response__init
                      (Temporal__Api__Operatorservice__V1__ListClustersResponse         *message);
-size_t temporal__api__operatorservice__v1__list_clusters_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ListClustersResponse   *message);
-size_t temporal__api__operatorservice__v1__list_clusters_response__pack
-                     (const Temporal__Api__Operatorservice__V1__ListClustersResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__list_clusters_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ListClustersResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__ListClustersResponse *
        temporal__api__operatorservice__v1__list_clusters_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__list_clusters_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ListClustersResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__ClusterMetadata methods */
 void   temporal__api__operatorservice__v1__cluster_metadata__init
                      (Temporal__Api__Operatorservice__V1__ClusterMetadata         *message);
-size_t temporal__api__operatorservice__v1__cluster_metadata__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ClusterMetadata   *message);
-size_t temporal__api__operatorservice__v1__cluster_metadata__pack
-                     (const Temporal__Api__Operatorservice__V1__ClusterMetadata   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__cluster_metadata__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ClusterMetadata   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__ClusterMetadata *
        temporal__api__operatorservice__v1__cluster_metadata__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__cluster_metadata__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ClusterMetadata *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest methods */
 void   temporal__api__operatorservice__v1__get_nexus_endpoint_request__init
                      (Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest         *message);
-size_t temporal__api__operatorservice__v1__get_nexus_endpoint_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest   *message);
-size_t temporal__api__operatorservice__v1__get_nexus_endpoint_request__pack
-                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__get_nexus_endpoint_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *
        temporal__api__operatorservice__v1__get_nexus_endpoint_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__get_nexus_endpoint_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse methods */
 void   temporal__api__operatorservice__v1__get_nexus_endpoint_response__init
                      (Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse         *message);
-size_t temporal__api__operatorservice__v1__get_nexus_endpoint_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse   *message);
-size_t temporal__api__operatorservice__v1__get_nexus_endpoint_response__pack
-                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__get_nexus_endpoint_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *
        temporal__api__operatorservice__v1__get_nexus_endpoint_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__get_nexus_endpoint_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest methods */
 void   temporal__api__operatorservice__v1__create_nexus_endpoint_request__init
                      (Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest         *message);
-size_t temporal__api__operatorservice__v1__create_nexus_endpoint_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest   *message);
-size_t temporal__api__operatorservice__v1__create_nexus_endpoint_request__pack
-                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__create_nexus_endpoint_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *
        temporal__api__operatorservice__v1__create_nexus_endpoint_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__create_nexus_endpoint_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse methods */
 void   temporal__api__operatorservice__v1__create_nexus_endpoint_response__init
                      (Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse         *message);
-size_t temporal__api__operatorservice__v1__create_nexus_endpoint_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse   *message);
-size_t temporal__api__operatorservice__v1__create_nexus_endpoint_response__pack
-                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__create_nexus_endpoint_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *
        temporal__api__operatorservice__v1__create_nexus_endpoint_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__create_nexus_endpoint_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest methods */
 void   temporal__api__operatorservice__v1__update_nexus_endpoint_request__init
                      (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest         *message);
-size_t temporal__api__operatorservice__v1__update_nexus_endpoint_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest   *message);
-size_t temporal__api__operatorservice__v1__update_nexus_endpoint_request__pack
-                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__update_nexus_endpoint_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *
        temporal__api__operatorservice__v1__update_nexus_endpoint_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__update_nexus_endpoint_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse methods */
 void   temporal__api__operatorservice__v1__update_nexus_endpoint_response__init
                      (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse         *message);
-size_t temporal__api__operatorservice__v1__update_nexus_endpoint_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse   *message);
-size_t temporal__api__operatorservice__v1__update_nexus_endpoint_response__pack
-                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__update_nexus_endpoint_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *
        temporal__api__operatorservice__v1__update_nexus_endpoint_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__update_nexus_endpoint_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest methods */
 void   temporal__api__operatorservice__v1__delete_nexus_endpoint_request__init
                      (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest         *message);
-size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest   *message);
-size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_request__pack
-                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *
        temporal__api__operatorservice__v1__delete_nexus_endpoint_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__delete_nexus_endpoint_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse methods */
 void   temporal__api__operatorservice__v1__delete_nexus_endpoint_response__init
                      (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse         *message);
-size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse   *message);
-size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_response__pack
-                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *
        temporal__api__operatorservice__v1__delete_nexus_endpoint_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__delete_nexus_endpoint_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest methods */
 void   temporal__api__operatorservice__v1__list_nexus_endpoints_request__init
                      (Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest         *message);
-size_t temporal__api__operatorservice__v1__list_nexus_endpoints_request__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest   *message);
-size_t temporal__api__operatorservice__v1__list_nexus_endpoints_request__pack
-                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__list_nexus_endpoints_request__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *
        temporal__api__operatorservice__v1__list_nexus_endpoints_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__list_nexus_endpoints_request__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse methods */
 void   temporal__api__operatorservice__v1__list_nexus_endpoints_response__init
                      (Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse         *message);
-size_t temporal__api__operatorservice__v1__list_nexus_endpoints_response__get_packed_size
-                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse   *message);
-size_t temporal__api__operatorservice__v1__list_nexus_endpoints_response__pack
-                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__operatorservice__v1__list_nexus_endpoints_response__pack_to_buffer
-                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *
        temporal__api__operatorservice__v1__list_nexus_endpoints_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__operatorservice__v1__list_nexus_endpoints_response__free_unpacked
-                     (Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest_Closure)

@@ -52,22 +52,11 @@ struct  Temporal__Api__Protocol__V1__Message
 /* Temporal__Api__Protocol__V1__Message methods */
 void   temporal__api__protocol__v1__message__init
                      (Temporal__Api__Protocol__V1__Message         *message);
-size_t temporal__api__protocol__v1__message__get_packed_size
-                     (const Temporal__Api__Protocol__V1__Message   *message);
-size_t temporal__api__protocol__v1__message__pack
-                     (const Temporal__Api__Protocol__V1__Message   *message,
-                      uint8_t             *out);
-size_t temporal__api__protocol__v1__message__pack_to_buffer
-                     (const Temporal__Api__Protocol__V1__Message   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Protocol__V1__Message *
        temporal__api__protocol__v1__message__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__protocol__v1__message__free_unpacked
-                     (Temporal__Api__Protocol__V1__Message *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Protocol__V1__Message_Closure)

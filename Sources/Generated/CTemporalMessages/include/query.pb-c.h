@@ -64,60 +64,27 @@ struct  Temporal__Api__Query__V1__QueryRejected
 /* Temporal__Api__Query__V1__WorkflowQuery methods */
 void   temporal__api__query__v1__workflow_query__init
                      (Temporal__Api__Query__V1__WorkflowQuery         *message);
-size_t temporal__api__query__v1__workflow_query__get_packed_size
-                     (const Temporal__Api__Query__V1__WorkflowQuery   *message);
-size_t temporal__api__query__v1__workflow_query__pack
-                     (const Temporal__Api__Query__V1__WorkflowQuery   *message,
-                      uint8_t             *out);
-size_t temporal__api__query__v1__workflow_query__pack_to_buffer
-                     (const Temporal__Api__Query__V1__WorkflowQuery   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Query__V1__WorkflowQuery *
        temporal__api__query__v1__workflow_query__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__query__v1__workflow_query__free_unpacked
-                     (Temporal__Api__Query__V1__WorkflowQuery *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Query__V1__WorkflowQueryResult methods */
 void   temporal__api__query__v1__workflow_query_result__init
                      (Temporal__Api__Query__V1__WorkflowQueryResult         *message);
-size_t temporal__api__query__v1__workflow_query_result__get_packed_size
-                     (const Temporal__Api__Query__V1__WorkflowQueryResult   *message);
-size_t temporal__api__query__v1__workflow_query_result__pack
-                     (const Temporal__Api__Query__V1__WorkflowQueryResult   *message,
-                      uint8_t             *out);
-size_t temporal__api__query__v1__workflow_query_result__pack_to_buffer
-                     (const Temporal__Api__Query__V1__WorkflowQueryResult   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Query__V1__WorkflowQueryResult *
        temporal__api__query__v1__workflow_query_result__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__query__v1__workflow_query_result__free_unpacked
-                     (Temporal__Api__Query__V1__WorkflowQueryResult *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Query__V1__QueryRejected methods */
 void   temporal__api__query__v1__query_rejected__init
                      (Temporal__Api__Query__V1__QueryRejected         *message);
-size_t temporal__api__query__v1__query_rejected__get_packed_size
-                     (const Temporal__Api__Query__V1__QueryRejected   *message);
-size_t temporal__api__query__v1__query_rejected__pack
-                     (const Temporal__Api__Query__V1__QueryRejected   *message,
-                      uint8_t             *out);
-size_t temporal__api__query__v1__query_rejected__pack_to_buffer
-                     (const Temporal__Api__Query__V1__QueryRejected   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Query__V1__QueryRejected *
        temporal__api__query__v1__query_rejected__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__query__v1__query_rejected__free_unpacked
-                     (Temporal__Api__Query__V1__QueryRejected *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Query__V1__WorkflowQuery_Closure)

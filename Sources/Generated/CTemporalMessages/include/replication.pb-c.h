@@ -51,41 +51,19 @@ struct  Temporal__Api__Replication__V1__NamespaceReplicationConfig
 /* Temporal__Api__Replication__V1__ClusterReplicationConfig methods */
 void   temporal__api__replication__v1__cluster_replication_config__init
                      (Temporal__Api__Replication__V1__ClusterReplicationConfig         *message);
-size_t temporal__api__replication__v1__cluster_replication_config__get_packed_size
-                     (const Temporal__Api__Replication__V1__ClusterReplicationConfig   *message);
-size_t temporal__api__replication__v1__cluster_replication_config__pack
-                     (const Temporal__Api__Replication__V1__ClusterReplicationConfig   *message,
-                      uint8_t             *out);
-size_t temporal__api__replication__v1__cluster_replication_config__pack_to_buffer
-                     (const Temporal__Api__Replication__V1__ClusterReplicationConfig   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Replication__V1__ClusterReplicationConfig *
        temporal__api__replication__v1__cluster_replication_config__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__replication__v1__cluster_replication_config__free_unpacked
-                     (Temporal__Api__Replication__V1__ClusterReplicationConfig *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Replication__V1__NamespaceReplicationConfig methods */
 void   temporal__api__replication__v1__namespace_replication_config__init
                      (Temporal__Api__Replication__V1__NamespaceReplicationConfig         *message);
-size_t temporal__api__replication__v1__namespace_replication_config__get_packed_size
-                     (const Temporal__Api__Replication__V1__NamespaceReplicationConfig   *message);
-size_t temporal__api__replication__v1__namespace_replication_config__pack
-                     (const Temporal__Api__Replication__V1__NamespaceReplicationConfig   *message,
-                      uint8_t             *out);
-size_t temporal__api__replication__v1__namespace_replication_config__pack_to_buffer
-                     (const Temporal__Api__Replication__V1__NamespaceReplicationConfig   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Replication__V1__NamespaceReplicationConfig *
        temporal__api__replication__v1__namespace_replication_config__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__replication__v1__namespace_replication_config__free_unpacked
-                     (Temporal__Api__Replication__V1__NamespaceReplicationConfig *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Replication__V1__ClusterReplicationConfig_Closure)

@@ -296,307 +296,131 @@ struct  Temporal__Api__Schedule__V1__ScheduleListEntry
 /* Temporal__Api__Schedule__V1__CalendarSpec methods */
 void   temporal__api__schedule__v1__calendar_spec__init
                      (Temporal__Api__Schedule__V1__CalendarSpec         *message);
-size_t temporal__api__schedule__v1__calendar_spec__get_packed_size
-                     (const Temporal__Api__Schedule__V1__CalendarSpec   *message);
-size_t temporal__api__schedule__v1__calendar_spec__pack
-                     (const Temporal__Api__Schedule__V1__CalendarSpec   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__calendar_spec__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__CalendarSpec   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__CalendarSpec *
        temporal__api__schedule__v1__calendar_spec__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__calendar_spec__free_unpacked
-                     (Temporal__Api__Schedule__V1__CalendarSpec *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__Range methods */
 void   temporal__api__schedule__v1__range__init
                      (Temporal__Api__Schedule__V1__Range         *message);
-size_t temporal__api__schedule__v1__range__get_packed_size
-                     (const Temporal__Api__Schedule__V1__Range   *message);
-size_t temporal__api__schedule__v1__range__pack
-                     (const Temporal__Api__Schedule__V1__Range   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__range__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__Range   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__Range *
        temporal__api__schedule__v1__range__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__range__free_unpacked
-                     (Temporal__Api__Schedule__V1__Range *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__StructuredCalendarSpec methods */
 void   temporal__api__schedule__v1__structured_calendar_spec__init
                      (Temporal__Api__Schedule__V1__StructuredCalendarSpec         *message);
-size_t temporal__api__schedule__v1__structured_calendar_spec__get_packed_size
-                     (const Temporal__Api__Schedule__V1__StructuredCalendarSpec   *message);
-size_t temporal__api__schedule__v1__structured_calendar_spec__pack
-                     (const Temporal__Api__Schedule__V1__StructuredCalendarSpec   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__structured_calendar_spec__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__StructuredCalendarSpec   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__StructuredCalendarSpec *
        temporal__api__schedule__v1__structured_calendar_spec__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__structured_calendar_spec__free_unpacked
-                     (Temporal__Api__Schedule__V1__StructuredCalendarSpec *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__IntervalSpec methods */
 void   temporal__api__schedule__v1__interval_spec__init
                      (Temporal__Api__Schedule__V1__IntervalSpec         *message);
-size_t temporal__api__schedule__v1__interval_spec__get_packed_size
-                     (const Temporal__Api__Schedule__V1__IntervalSpec   *message);
-size_t temporal__api__schedule__v1__interval_spec__pack
-                     (const Temporal__Api__Schedule__V1__IntervalSpec   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__interval_spec__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__IntervalSpec   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__IntervalSpec *
        temporal__api__schedule__v1__interval_spec__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__interval_spec__free_unpacked
-                     (Temporal__Api__Schedule__V1__IntervalSpec *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__ScheduleSpec methods */
 void   temporal__api__schedule__v1__schedule_spec__init
                      (Temporal__Api__Schedule__V1__ScheduleSpec         *message);
-size_t temporal__api__schedule__v1__schedule_spec__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleSpec   *message);
-size_t temporal__api__schedule__v1__schedule_spec__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleSpec   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__schedule_spec__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleSpec   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__ScheduleSpec *
        temporal__api__schedule__v1__schedule_spec__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__schedule_spec__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleSpec *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__SchedulePolicies methods */
 void   temporal__api__schedule__v1__schedule_policies__init
                      (Temporal__Api__Schedule__V1__SchedulePolicies         *message);
-size_t temporal__api__schedule__v1__schedule_policies__get_packed_size
-                     (const Temporal__Api__Schedule__V1__SchedulePolicies   *message);
-size_t temporal__api__schedule__v1__schedule_policies__pack
-                     (const Temporal__Api__Schedule__V1__SchedulePolicies   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__schedule_policies__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__SchedulePolicies   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__SchedulePolicies *
        temporal__api__schedule__v1__schedule_policies__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__schedule_policies__free_unpacked
-                     (Temporal__Api__Schedule__V1__SchedulePolicies *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__ScheduleAction methods */
 void   temporal__api__schedule__v1__schedule_action__init
                      (Temporal__Api__Schedule__V1__ScheduleAction         *message);
-size_t temporal__api__schedule__v1__schedule_action__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleAction   *message);
-size_t temporal__api__schedule__v1__schedule_action__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleAction   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__schedule_action__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleAction   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__ScheduleAction *
        temporal__api__schedule__v1__schedule_action__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__schedule_action__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleAction *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__ScheduleActionResult methods */
 void   temporal__api__schedule__v1__schedule_action_result__init
                      (Temporal__Api__Schedule__V1__ScheduleActionResult         *message);
-size_t temporal__api__schedule__v1__schedule_action_result__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleActionResult   *message);
-size_t temporal__api__schedule__v1__schedule_action_result__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleActionResult   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__schedule_action_result__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleActionResult   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__ScheduleActionResult *
        temporal__api__schedule__v1__schedule_action_result__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__schedule_action_result__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleActionResult *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__ScheduleState methods */
 void   temporal__api__schedule__v1__schedule_state__init
                      (Temporal__Api__Schedule__V1__ScheduleState         *message);
-size_t temporal__api__schedule__v1__schedule_state__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleState   *message);
-size_t temporal__api__schedule__v1__schedule_state__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleState   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__schedule_state__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleState   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__ScheduleState *
        temporal__api__schedule__v1__schedule_state__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__schedule_state__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleState *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__TriggerImmediatelyRequest methods */
 void   temporal__api__schedule__v1__trigger_immediately_request__init
                      (Temporal__Api__Schedule__V1__TriggerImmediatelyRequest         *message);
-size_t temporal__api__schedule__v1__trigger_immediately_request__get_packed_size
-                     (const Temporal__Api__Schedule__V1__TriggerImmediatelyRequest   *message);
-size_t temporal__api__schedule__v1__trigger_immediately_request__pack
-                     (const Temporal__Api__Schedule__V1__TriggerImmediatelyRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__trigger_immediately_request__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__TriggerImmediatelyRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__TriggerImmediatelyRequest *
        temporal__api__schedule__v1__trigger_immediately_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__trigger_immediately_request__free_unpacked
-                     (Temporal__Api__Schedule__V1__TriggerImmediatelyRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__BackfillRequest methods */
 void   temporal__api__schedule__v1__backfill_request__init
                      (Temporal__Api__Schedule__V1__BackfillRequest         *message);
-size_t temporal__api__schedule__v1__backfill_request__get_packed_size
-                     (const Temporal__Api__Schedule__V1__BackfillRequest   *message);
-size_t temporal__api__schedule__v1__backfill_request__pack
-                     (const Temporal__Api__Schedule__V1__BackfillRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__backfill_request__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__BackfillRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__BackfillRequest *
        temporal__api__schedule__v1__backfill_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__backfill_request__free_unpacked
-                     (Temporal__Api__Schedule__V1__BackfillRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__SchedulePatch methods */
 void   temporal__api__schedule__v1__schedule_patch__init
                      (Temporal__Api__Schedule__V1__SchedulePatch         *message);
-size_t temporal__api__schedule__v1__schedule_patch__get_packed_size
-                     (const Temporal__Api__Schedule__V1__SchedulePatch   *message);
-size_t temporal__api__schedule__v1__schedule_patch__pack
-                     (const Temporal__Api__Schedule__V1__SchedulePatch   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__schedule_patch__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__SchedulePatch   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__SchedulePatch *
        temporal__api__schedule__v1__schedule_patch__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__schedule_patch__free_unpacked
-                     (Temporal__Api__Schedule__V1__SchedulePatch *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__ScheduleInfo methods */
 void   temporal__api__schedule__v1__schedule_info__init
                      (Temporal__Api__Schedule__V1__ScheduleInfo         *message);
-size_t temporal__api__schedule__v1__schedule_info__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleInfo   *message);
-size_t temporal__api__schedule__v1__schedule_info__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__schedule_info__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__ScheduleInfo *
        temporal__api__schedule__v1__schedule_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__schedule_info__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__Schedule methods */
 void   temporal__api__schedule__v1__schedule__init
                      (Temporal__Api__Schedule__V1__Schedule         *message);
-size_t temporal__api__schedule__v1__schedule__get_packed_size
-                     (const Temporal__Api__Schedule__V1__Schedule   *message);
-size_t temporal__api__schedule__v1__schedule__pack
-                     (const Temporal__Api__Schedule__V1__Schedule   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__schedule__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__Schedule   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__Schedule *
        temporal__api__schedule__v1__schedule__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__schedule__free_unpacked
-                     (Temporal__Api__Schedule__V1__Schedule *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__ScheduleListInfo methods */
 void   temporal__api__schedule__v1__schedule_list_info__init
                      (Temporal__Api__Schedule__V1__ScheduleListInfo         *message);
-size_t temporal__api__schedule__v1__schedule_list_info__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleListInfo   *message);
-size_t temporal__api__schedule__v1__schedule_list_info__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleListInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__schedule_list_info__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleListInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__ScheduleListInfo *
        temporal__api__schedule__v1__schedule_list_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__schedule_list_info__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleListInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Schedule__V1__ScheduleListEntry methods */
 void   temporal__api__schedule__v1__schedule_list_entry__init
                      (Temporal__Api__Schedule__V1__ScheduleListEntry         *message);
-size_t temporal__api__schedule__v1__schedule_list_entry__get_packed_size
-                     (const Temporal__Api__Schedule__V1__ScheduleListEntry   *message);
-size_t temporal__api__schedule__v1__schedule_list_entry__pack
-                     (const Temporal__Api__Schedule__V1__ScheduleListEntry   *message,
-                      uint8_t             *out);
-size_t temporal__api__schedule__v1__schedule_list_entry__pack_to_buffer
-                     (const Temporal__Api__Schedule__V1__ScheduleListEntry   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Schedule__V1__ScheduleListEntry *
        temporal__api__schedule__v1__schedule_list_entry__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__schedule__v1__schedule_list_entry__free_unpacked
-                     (Temporal__Api__Schedule__V1__ScheduleListEntry *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Schedule__V1__CalendarSpec_Closure)

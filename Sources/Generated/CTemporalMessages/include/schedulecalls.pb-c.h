@@ -231,307 +231,131 @@ struct  Temporal__Api__Workflowservice__V1__CountSchedulesResponse
 /* Temporal__Api__Workflowservice__V1__CreateScheduleRequest methods */
 void   temporal__api__workflowservice__v1__create_schedule_request__init
                      (Temporal__Api__Workflowservice__V1__CreateScheduleRequest         *message);
-size_t temporal__api__workflowservice__v1__create_schedule_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CreateScheduleRequest   *message);
-size_t temporal__api__workflowservice__v1__create_schedule_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CreateScheduleRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__create_schedule_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CreateScheduleRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CreateScheduleRequest *
        temporal__api__workflowservice__v1__create_schedule_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__create_schedule_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CreateScheduleRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CreateScheduleResponse methods */
 void   temporal__api__workflowservice__v1__create_schedule_response__init
                      (Temporal__Api__Workflowservice__V1__CreateScheduleResponse         *message);
-size_t temporal__api__workflowservice__v1__create_schedule_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CreateScheduleResponse   *message);
-size_t temporal__api__workflowservice__v1__create_schedule_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CreateScheduleResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__create_schedule_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CreateScheduleResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CreateScheduleResponse *
        temporal__api__workflowservice__v1__create_schedule_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__create_schedule_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CreateScheduleResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeScheduleRequest methods */
 void   temporal__api__workflowservice__v1__describe_schedule_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeScheduleRequest         *message);
-size_t temporal__api__workflowservice__v1__describe_schedule_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest   *message);
-size_t temporal__api__workflowservice__v1__describe_schedule_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_schedule_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *
        temporal__api__workflowservice__v1__describe_schedule_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_schedule_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeScheduleResponse methods */
 void   temporal__api__workflowservice__v1__describe_schedule_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeScheduleResponse         *message);
-size_t temporal__api__workflowservice__v1__describe_schedule_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeScheduleResponse   *message);
-size_t temporal__api__workflowservice__v1__describe_schedule_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeScheduleResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_schedule_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeScheduleResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeScheduleResponse *
        temporal__api__workflowservice__v1__describe_schedule_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_schedule_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeScheduleResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateScheduleRequest methods */
 void   temporal__api__workflowservice__v1__update_schedule_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateScheduleRequest         *message);
-size_t temporal__api__workflowservice__v1__update_schedule_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest   *message);
-size_t temporal__api__workflowservice__v1__update_schedule_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_schedule_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *
        temporal__api__workflowservice__v1__update_schedule_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_schedule_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateScheduleResponse methods */
 void   temporal__api__workflowservice__v1__update_schedule_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateScheduleResponse         *message);
-size_t temporal__api__workflowservice__v1__update_schedule_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateScheduleResponse   *message);
-size_t temporal__api__workflowservice__v1__update_schedule_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateScheduleResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_schedule_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateScheduleResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateScheduleResponse *
        temporal__api__workflowservice__v1__update_schedule_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_schedule_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateScheduleResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PatchScheduleRequest methods */
 void   temporal__api__workflowservice__v1__patch_schedule_request__init
                      (Temporal__Api__Workflowservice__V1__PatchScheduleRequest         *message);
-size_t temporal__api__workflowservice__v1__patch_schedule_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PatchScheduleRequest   *message);
-size_t temporal__api__workflowservice__v1__patch_schedule_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PatchScheduleRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__patch_schedule_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PatchScheduleRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PatchScheduleRequest *
        temporal__api__workflowservice__v1__patch_schedule_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__patch_schedule_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PatchScheduleRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PatchScheduleResponse methods */
 void   temporal__api__workflowservice__v1__patch_schedule_response__init
                      (Temporal__Api__Workflowservice__V1__PatchScheduleResponse         *message);
-size_t temporal__api__workflowservice__v1__patch_schedule_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PatchScheduleResponse   *message);
-size_t temporal__api__workflowservice__v1__patch_schedule_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PatchScheduleResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__patch_schedule_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PatchScheduleResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PatchScheduleResponse *
        temporal__api__workflowservice__v1__patch_schedule_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__patch_schedule_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PatchScheduleResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest methods */
 void   temporal__api__workflowservice__v1__list_schedule_matching_times_request__init
                      (Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest         *message);
-size_t temporal__api__workflowservice__v1__list_schedule_matching_times_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest   *message);
-size_t temporal__api__workflowservice__v1__list_schedule_matching_times_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_schedule_matching_times_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *
        temporal__api__workflowservice__v1__list_schedule_matching_times_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_schedule_matching_times_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse methods */
 void   temporal__api__workflowservice__v1__list_schedule_matching_times_response__init
                      (Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse         *message);
-size_t temporal__api__workflowservice__v1__list_schedule_matching_times_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse   *message);
-size_t temporal__api__workflowservice__v1__list_schedule_matching_times_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_schedule_matching_times_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse *
        temporal__api__workflowservice__v1__list_schedule_matching_times_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_schedule_matching_times_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeleteScheduleRequest methods */
 void   temporal__api__workflowservice__v1__delete_schedule_request__init
                      (Temporal__Api__Workflowservice__V1__DeleteScheduleRequest         *message);
-size_t temporal__api__workflowservice__v1__delete_schedule_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest   *message);
-size_t temporal__api__workflowservice__v1__delete_schedule_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__delete_schedule_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *
        temporal__api__workflowservice__v1__delete_schedule_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__delete_schedule_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeleteScheduleResponse methods */
 void   temporal__api__workflowservice__v1__delete_schedule_response__init
                      (Temporal__Api__Workflowservice__V1__DeleteScheduleResponse         *message);
-size_t temporal__api__workflowservice__v1__delete_schedule_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteScheduleResponse   *message);
-size_t temporal__api__workflowservice__v1__delete_schedule_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteScheduleResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__delete_schedule_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteScheduleResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeleteScheduleResponse *
        temporal__api__workflowservice__v1__delete_schedule_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__delete_schedule_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteScheduleResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListSchedulesRequest methods */
 void   temporal__api__workflowservice__v1__list_schedules_request__init
                      (Temporal__Api__Workflowservice__V1__ListSchedulesRequest         *message);
-size_t temporal__api__workflowservice__v1__list_schedules_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListSchedulesRequest   *message);
-size_t temporal__api__workflowservice__v1__list_schedules_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListSchedulesRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_schedules_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListSchedulesRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListSchedulesRequest *
        temporal__api__workflowservice__v1__list_schedules_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_schedules_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListSchedulesRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListSchedulesResponse methods */
 void   temporal__api__workflowservice__v1__list_schedules_response__init
                      (Temporal__Api__Workflowservice__V1__ListSchedulesResponse         *message);
-size_t temporal__api__workflowservice__v1__list_schedules_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListSchedulesResponse   *message);
-size_t temporal__api__workflowservice__v1__list_schedules_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListSchedulesResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_schedules_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListSchedulesResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListSchedulesResponse *
        temporal__api__workflowservice__v1__list_schedules_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_schedules_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListSchedulesResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CountSchedulesRequest methods */
 void   temporal__api__workflowservice__v1__count_schedules_request__init
                      (Temporal__Api__Workflowservice__V1__CountSchedulesRequest         *message);
-size_t temporal__api__workflowservice__v1__count_schedules_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountSchedulesRequest   *message);
-size_t temporal__api__workflowservice__v1__count_schedules_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CountSchedulesRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__count_schedules_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountSchedulesRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CountSchedulesRequest *
        temporal__api__workflowservice__v1__count_schedules_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__count_schedules_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountSchedulesRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CountSchedulesResponse methods */
 void   temporal__api__workflowservice__v1__count_schedules_response__init
                      (Temporal__Api__Workflowservice__V1__CountSchedulesResponse         *message);
-size_t temporal__api__workflowservice__v1__count_schedules_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountSchedulesResponse   *message);
-size_t temporal__api__workflowservice__v1__count_schedules_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CountSchedulesResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__count_schedules_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountSchedulesResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CountSchedulesResponse *
        temporal__api__workflowservice__v1__count_schedules_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__count_schedules_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountSchedulesResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Workflowservice__V1__CreateScheduleRequest_Closure)

@@ -297,370 +297,161 @@ struct  Temporal__Api__Taskqueue__V1__ConfigMetadata
 /* Temporal__Api__Taskqueue__V1__TaskQueue methods */
 void   temporal__api__taskqueue__v1__task_queue__init
                      (Temporal__Api__Taskqueue__V1__TaskQueue         *message);
-size_t temporal__api__taskqueue__v1__task_queue__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueue   *message);
-size_t temporal__api__taskqueue__v1__task_queue__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueue   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__task_queue__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueue   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__TaskQueue *
        temporal__api__taskqueue__v1__task_queue__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__task_queue__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueue *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__TaskQueueMetadata methods */
 void   temporal__api__taskqueue__v1__task_queue_metadata__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueMetadata         *message);
-size_t temporal__api__taskqueue__v1__task_queue_metadata__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueMetadata   *message);
-size_t temporal__api__taskqueue__v1__task_queue_metadata__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueMetadata   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__task_queue_metadata__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueMetadata   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__TaskQueueMetadata *
        temporal__api__taskqueue__v1__task_queue_metadata__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__task_queue_metadata__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueMetadata *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__StickyExecutionAttributes methods */
 void   temporal__api__taskqueue__v1__sticky_execution_attributes__init
                      (Temporal__Api__Taskqueue__V1__StickyExecutionAttributes         *message);
-size_t temporal__api__taskqueue__v1__sticky_execution_attributes__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__StickyExecutionAttributes   *message);
-size_t temporal__api__taskqueue__v1__sticky_execution_attributes__pack
-                     (const Temporal__Api__Taskqueue__V1__StickyExecutionAttributes   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__sticky_execution_attributes__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__StickyExecutionAttributes   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__StickyExecutionAttributes *
        temporal__api__taskqueue__v1__sticky_execution_attributes__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__sticky_execution_attributes__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__StickyExecutionAttributes *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__PollerInfo methods */
 void   temporal__api__taskqueue__v1__poller_info__init
                      (Temporal__Api__Taskqueue__V1__PollerInfo         *message);
-size_t temporal__api__taskqueue__v1__poller_info__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__PollerInfo   *message);
-size_t temporal__api__taskqueue__v1__poller_info__pack
-                     (const Temporal__Api__Taskqueue__V1__PollerInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__poller_info__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__PollerInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__PollerInfo *
        temporal__api__taskqueue__v1__poller_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__poller_info__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__PollerInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__PollerScalingDecision methods */
 void   temporal__api__taskqueue__v1__poller_scaling_decision__init
                      (Temporal__Api__Taskqueue__V1__PollerScalingDecision         *message);
-size_t temporal__api__taskqueue__v1__poller_scaling_decision__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__PollerScalingDecision   *message);
-size_t temporal__api__taskqueue__v1__poller_scaling_decision__pack
-                     (const Temporal__Api__Taskqueue__V1__PollerScalingDecision   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__poller_scaling_decision__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__PollerScalingDecision   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__PollerScalingDecision *
        temporal__api__taskqueue__v1__poller_scaling_decision__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__poller_scaling_decision__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__PollerScalingDecision *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__TaskQueueStats methods */
 void   temporal__api__taskqueue__v1__task_queue_stats__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueStats         *message);
-size_t temporal__api__taskqueue__v1__task_queue_stats__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueStats   *message);
-size_t temporal__api__taskqueue__v1__task_queue_stats__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueStats   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__task_queue_stats__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueStats   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__TaskQueueStats *
        temporal__api__taskqueue__v1__task_queue_stats__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__task_queue_stats__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueStats *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection methods */
 void   temporal__api__taskqueue__v1__task_queue_version_selection__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection         *message);
-size_t temporal__api__taskqueue__v1__task_queue_version_selection__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection   *message);
-size_t temporal__api__taskqueue__v1__task_queue_version_selection__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__task_queue_version_selection__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *
        temporal__api__taskqueue__v1__task_queue_version_selection__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__task_queue_version_selection__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry methods */
 void   temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry         *message);
 /* Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo methods */
 void   temporal__api__taskqueue__v1__task_queue_version_info__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo         *message);
-size_t temporal__api__taskqueue__v1__task_queue_version_info__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo   *message);
-size_t temporal__api__taskqueue__v1__task_queue_version_info__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__task_queue_version_info__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *
        temporal__api__taskqueue__v1__task_queue_version_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__task_queue_version_info__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo methods */
 void   temporal__api__taskqueue__v1__task_queue_type_info__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo         *message);
-size_t temporal__api__taskqueue__v1__task_queue_type_info__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo   *message);
-size_t temporal__api__taskqueue__v1__task_queue_type_info__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__task_queue_type_info__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *
        temporal__api__taskqueue__v1__task_queue_type_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__task_queue_type_info__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__TaskQueueStatus methods */
 void   temporal__api__taskqueue__v1__task_queue_status__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueStatus         *message);
-size_t temporal__api__taskqueue__v1__task_queue_status__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueStatus   *message);
-size_t temporal__api__taskqueue__v1__task_queue_status__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueStatus   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__task_queue_status__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueStatus   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__TaskQueueStatus *
        temporal__api__taskqueue__v1__task_queue_status__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__task_queue_status__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueStatus *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__TaskIdBlock methods */
 void   temporal__api__taskqueue__v1__task_id_block__init
                      (Temporal__Api__Taskqueue__V1__TaskIdBlock         *message);
-size_t temporal__api__taskqueue__v1__task_id_block__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskIdBlock   *message);
-size_t temporal__api__taskqueue__v1__task_id_block__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskIdBlock   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__task_id_block__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskIdBlock   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__TaskIdBlock *
        temporal__api__taskqueue__v1__task_id_block__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__task_id_block__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskIdBlock *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo methods */
 void   temporal__api__taskqueue__v1__task_queue_versioning_info__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo         *message);
-size_t temporal__api__taskqueue__v1__task_queue_versioning_info__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo   *message);
-size_t temporal__api__taskqueue__v1__task_queue_versioning_info__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__task_queue_versioning_info__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *
        temporal__api__taskqueue__v1__task_queue_versioning_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__task_queue_versioning_info__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata methods */
 void   temporal__api__taskqueue__v1__task_queue_partition_metadata__init
                      (Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata         *message);
-size_t temporal__api__taskqueue__v1__task_queue_partition_metadata__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata   *message);
-size_t temporal__api__taskqueue__v1__task_queue_partition_metadata__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__task_queue_partition_metadata__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *
        temporal__api__taskqueue__v1__task_queue_partition_metadata__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__task_queue_partition_metadata__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry methods */
 void   temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry         *message);
 /* Temporal__Api__Taskqueue__V1__TaskQueueConfig methods */
 void   temporal__api__taskqueue__v1__task_queue_config__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueConfig         *message);
-size_t temporal__api__taskqueue__v1__task_queue_config__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueConfig   *message);
-size_t temporal__api__taskqueue__v1__task_queue_config__pack
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueConfig   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__task_queue_config__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__TaskQueueConfig   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__TaskQueueConfig *
        temporal__api__taskqueue__v1__task_queue_config__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__task_queue_config__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__TaskQueueConfig *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__RateLimitConfig methods */
 void   temporal__api__taskqueue__v1__rate_limit_config__init
                      (Temporal__Api__Taskqueue__V1__RateLimitConfig         *message);
-size_t temporal__api__taskqueue__v1__rate_limit_config__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__RateLimitConfig   *message);
-size_t temporal__api__taskqueue__v1__rate_limit_config__pack
-                     (const Temporal__Api__Taskqueue__V1__RateLimitConfig   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__rate_limit_config__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__RateLimitConfig   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__RateLimitConfig *
        temporal__api__taskqueue__v1__rate_limit_config__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__rate_limit_config__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__RateLimitConfig *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__RateLimit methods */
 void   temporal__api__taskqueue__v1__rate_limit__init
                      (Temporal__Api__Taskqueue__V1__RateLimit         *message);
-size_t temporal__api__taskqueue__v1__rate_limit__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__RateLimit   *message);
-size_t temporal__api__taskqueue__v1__rate_limit__pack
-                     (const Temporal__Api__Taskqueue__V1__RateLimit   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__rate_limit__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__RateLimit   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__RateLimit *
        temporal__api__taskqueue__v1__rate_limit__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__rate_limit__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__RateLimit *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig methods */
 void   temporal__api__taskqueue__v1__concurrency_limit_config__init
                      (Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig         *message);
-size_t temporal__api__taskqueue__v1__concurrency_limit_config__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig   *message);
-size_t temporal__api__taskqueue__v1__concurrency_limit_config__pack
-                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__concurrency_limit_config__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *
        temporal__api__taskqueue__v1__concurrency_limit_config__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__concurrency_limit_config__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__ConcurrencyLimit methods */
 void   temporal__api__taskqueue__v1__concurrency_limit__init
                      (Temporal__Api__Taskqueue__V1__ConcurrencyLimit         *message);
-size_t temporal__api__taskqueue__v1__concurrency_limit__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimit   *message);
-size_t temporal__api__taskqueue__v1__concurrency_limit__pack
-                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimit   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__concurrency_limit__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimit   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__ConcurrencyLimit *
        temporal__api__taskqueue__v1__concurrency_limit__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__concurrency_limit__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__ConcurrencyLimit *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__ConfigMetadata methods */
 void   temporal__api__taskqueue__v1__config_metadata__init
                      (Temporal__Api__Taskqueue__V1__ConfigMetadata         *message);
-size_t temporal__api__taskqueue__v1__config_metadata__get_packed_size
-                     (const Temporal__Api__Taskqueue__V1__ConfigMetadata   *message);
-size_t temporal__api__taskqueue__v1__config_metadata__pack
-                     (const Temporal__Api__Taskqueue__V1__ConfigMetadata   *message,
-                      uint8_t             *out);
-size_t temporal__api__taskqueue__v1__config_metadata__pack_to_buffer
-                     (const Temporal__Api__Taskqueue__V1__ConfigMetadata   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Taskqueue__V1__ConfigMetadata *
        temporal__api__taskqueue__v1__config_metadata__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__taskqueue__v1__config_metadata__free_unpacked
-                     (Temporal__Api__Taskqueue__V1__ConfigMetadata *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Taskqueue__V1__TaskQueue_Closure)

@@ -152,174 +152,75 @@ struct  Temporal__Api__Update__V1__WaitPolicy
 /* Temporal__Api__Update__V1__Meta methods */
 void   temporal__api__update__v1__meta__init
                      (Temporal__Api__Update__V1__Meta         *message);
-size_t temporal__api__update__v1__meta__get_packed_size
-                     (const Temporal__Api__Update__V1__Meta   *message);
-size_t temporal__api__update__v1__meta__pack
-                     (const Temporal__Api__Update__V1__Meta   *message,
-                      uint8_t             *out);
-size_t temporal__api__update__v1__meta__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Meta   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Update__V1__Meta *
        temporal__api__update__v1__meta__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__update__v1__meta__free_unpacked
-                     (Temporal__Api__Update__V1__Meta *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Update__V1__Request methods */
 void   temporal__api__update__v1__request__init
                      (Temporal__Api__Update__V1__Request         *message);
-size_t temporal__api__update__v1__request__get_packed_size
-                     (const Temporal__Api__Update__V1__Request   *message);
-size_t temporal__api__update__v1__request__pack
-                     (const Temporal__Api__Update__V1__Request   *message,
-                      uint8_t             *out);
-size_t temporal__api__update__v1__request__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Request   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Update__V1__Request *
        temporal__api__update__v1__request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__update__v1__request__free_unpacked
-                     (Temporal__Api__Update__V1__Request *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Update__V1__Input methods */
 void   temporal__api__update__v1__input__init
                      (Temporal__Api__Update__V1__Input         *message);
-size_t temporal__api__update__v1__input__get_packed_size
-                     (const Temporal__Api__Update__V1__Input   *message);
-size_t temporal__api__update__v1__input__pack
-                     (const Temporal__Api__Update__V1__Input   *message,
-                      uint8_t             *out);
-size_t temporal__api__update__v1__input__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Input   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Update__V1__Input *
        temporal__api__update__v1__input__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__update__v1__input__free_unpacked
-                     (Temporal__Api__Update__V1__Input *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Update__V1__Acceptance methods */
 void   temporal__api__update__v1__acceptance__init
                      (Temporal__Api__Update__V1__Acceptance         *message);
-size_t temporal__api__update__v1__acceptance__get_packed_size
-                     (const Temporal__Api__Update__V1__Acceptance   *message);
-size_t temporal__api__update__v1__acceptance__pack
-                     (const Temporal__Api__Update__V1__Acceptance   *message,
-                      uint8_t             *out);
-size_t temporal__api__update__v1__acceptance__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Acceptance   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Update__V1__Acceptance *
        temporal__api__update__v1__acceptance__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__update__v1__acceptance__free_unpacked
-                     (Temporal__Api__Update__V1__Acceptance *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Update__V1__Rejection methods */
 void   temporal__api__update__v1__rejection__init
                      (Temporal__Api__Update__V1__Rejection         *message);
-size_t temporal__api__update__v1__rejection__get_packed_size
-                     (const Temporal__Api__Update__V1__Rejection   *message);
-size_t temporal__api__update__v1__rejection__pack
-                     (const Temporal__Api__Update__V1__Rejection   *message,
-                      uint8_t             *out);
-size_t temporal__api__update__v1__rejection__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Rejection   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Update__V1__Rejection *
        temporal__api__update__v1__rejection__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__update__v1__rejection__free_unpacked
-                     (Temporal__Api__Update__V1__Rejection *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Update__V1__Response methods */
 void   temporal__api__update__v1__response__init
                      (Temporal__Api__Update__V1__Response         *message);
-size_t temporal__api__update__v1__response__get_packed_size
-                     (const Temporal__Api__Update__V1__Response   *message);
-size_t temporal__api__update__v1__response__pack
-                     (const Temporal__Api__Update__V1__Response   *message,
-                      uint8_t             *out);
-size_t temporal__api__update__v1__response__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Response   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Update__V1__Response *
        temporal__api__update__v1__response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__update__v1__response__free_unpacked
-                     (Temporal__Api__Update__V1__Response *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Update__V1__Outcome methods */
 void   temporal__api__update__v1__outcome__init
                      (Temporal__Api__Update__V1__Outcome         *message);
-size_t temporal__api__update__v1__outcome__get_packed_size
-                     (const Temporal__Api__Update__V1__Outcome   *message);
-size_t temporal__api__update__v1__outcome__pack
-                     (const Temporal__Api__Update__V1__Outcome   *message,
-                      uint8_t             *out);
-size_t temporal__api__update__v1__outcome__pack_to_buffer
-                     (const Temporal__Api__Update__V1__Outcome   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Update__V1__Outcome *
        temporal__api__update__v1__outcome__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__update__v1__outcome__free_unpacked
-                     (Temporal__Api__Update__V1__Outcome *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Update__V1__UpdateRef methods */
 void   temporal__api__update__v1__update_ref__init
                      (Temporal__Api__Update__V1__UpdateRef         *message);
-size_t temporal__api__update__v1__update_ref__get_packed_size
-                     (const Temporal__Api__Update__V1__UpdateRef   *message);
-size_t temporal__api__update__v1__update_ref__pack
-                     (const Temporal__Api__Update__V1__UpdateRef   *message,
-                      uint8_t             *out);
-size_t temporal__api__update__v1__update_ref__pack_to_buffer
-                     (const Temporal__Api__Update__V1__UpdateRef   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Update__V1__UpdateRef *
        temporal__api__update__v1__update_ref__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__update__v1__update_ref__free_unpacked
-                     (Temporal__Api__Update__V1__UpdateRef *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Update__V1__WaitPolicy methods */
 void   temporal__api__update__v1__wait_policy__init
                      (Temporal__Api__Update__V1__WaitPolicy         *message);
-size_t temporal__api__update__v1__wait_policy__get_packed_size
-                     (const Temporal__Api__Update__V1__WaitPolicy   *message);
-size_t temporal__api__update__v1__wait_policy__pack
-                     (const Temporal__Api__Update__V1__WaitPolicy   *message,
-                      uint8_t             *out);
-size_t temporal__api__update__v1__wait_policy__pack_to_buffer
-                     (const Temporal__Api__Update__V1__WaitPolicy   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Update__V1__WaitPolicy *
        temporal__api__update__v1__wait_policy__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__update__v1__wait_policy__free_unpacked
-                     (Temporal__Api__Update__V1__WaitPolicy *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Update__V1__Meta_Closure)

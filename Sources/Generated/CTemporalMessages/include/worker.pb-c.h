@@ -118,98 +118,43 @@ struct  Temporal__Api__Worker__V1__WorkerListInfo
 /* Temporal__Api__Worker__V1__WorkerHostInfo methods */
 void   temporal__api__worker__v1__worker_host_info__init
                      (Temporal__Api__Worker__V1__WorkerHostInfo         *message);
-size_t temporal__api__worker__v1__worker_host_info__get_packed_size
-                     (const Temporal__Api__Worker__V1__WorkerHostInfo   *message);
-size_t temporal__api__worker__v1__worker_host_info__pack
-                     (const Temporal__Api__Worker__V1__WorkerHostInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__worker__v1__worker_host_info__pack_to_buffer
-                     (const Temporal__Api__Worker__V1__WorkerHostInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Worker__V1__WorkerHostInfo *
        temporal__api__worker__v1__worker_host_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__worker__v1__worker_host_info__free_unpacked
-                     (Temporal__Api__Worker__V1__WorkerHostInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Worker__V1__WorkerSlotsInfo methods */
 void   temporal__api__worker__v1__worker_slots_info__init
                      (Temporal__Api__Worker__V1__WorkerSlotsInfo         *message);
-size_t temporal__api__worker__v1__worker_slots_info__get_packed_size
-                     (const Temporal__Api__Worker__V1__WorkerSlotsInfo   *message);
-size_t temporal__api__worker__v1__worker_slots_info__pack
-                     (const Temporal__Api__Worker__V1__WorkerSlotsInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__worker__v1__worker_slots_info__pack_to_buffer
-                     (const Temporal__Api__Worker__V1__WorkerSlotsInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Worker__V1__WorkerSlotsInfo *
        temporal__api__worker__v1__worker_slots_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__worker__v1__worker_slots_info__free_unpacked
-                     (Temporal__Api__Worker__V1__WorkerSlotsInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Worker__V1__WorkerHeartbeat methods */
 void   temporal__api__worker__v1__worker_heartbeat__init
                      (Temporal__Api__Worker__V1__WorkerHeartbeat         *message);
-size_t temporal__api__worker__v1__worker_heartbeat__get_packed_size
-                     (const Temporal__Api__Worker__V1__WorkerHeartbeat   *message);
-size_t temporal__api__worker__v1__worker_heartbeat__pack
-                     (const Temporal__Api__Worker__V1__WorkerHeartbeat   *message,
-                      uint8_t             *out);
-size_t temporal__api__worker__v1__worker_heartbeat__pack_to_buffer
-                     (const Temporal__Api__Worker__V1__WorkerHeartbeat   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Worker__V1__WorkerHeartbeat *
        temporal__api__worker__v1__worker_heartbeat__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__worker__v1__worker_heartbeat__free_unpacked
-                     (Temporal__Api__Worker__V1__WorkerHeartbeat *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Worker__V1__WorkerInfo methods */
 void   temporal__api__worker__v1__worker_info__init
                      (Temporal__Api__Worker__V1__WorkerInfo         *message);
-size_t temporal__api__worker__v1__worker_info__get_packed_size
-                     (const Temporal__Api__Worker__V1__WorkerInfo   *message);
-size_t temporal__api__worker__v1__worker_info__pack
-                     (const Temporal__Api__Worker__V1__WorkerInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__worker__v1__worker_info__pack_to_buffer
-                     (const Temporal__Api__Worker__V1__WorkerInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Worker__V1__WorkerInfo *
        temporal__api__worker__v1__worker_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__worker__v1__worker_info__free_unpacked
-                     (Temporal__Api__Worker__V1__WorkerInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Worker__V1__WorkerListInfo methods */
 void   temporal__api__worker__v1__worker_list_info__init
                      (Temporal__Api__Worker__V1__WorkerListInfo         *message);
-size_t temporal__api__worker__v1__worker_list_info__get_packed_size
-                     (const Temporal__Api__Worker__V1__WorkerListInfo   *message);
-size_t temporal__api__worker__v1__worker_list_info__pack
-                     (const Temporal__Api__Worker__V1__WorkerListInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__worker__v1__worker_list_info__pack_to_buffer
-                     (const Temporal__Api__Worker__V1__WorkerListInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Worker__V1__WorkerListInfo *
        temporal__api__worker__v1__worker_list_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__worker__v1__worker_list_info__free_unpacked
-                     (Temporal__Api__Worker__V1__WorkerListInfo *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Worker__V1__WorkerHostInfo_Closure)

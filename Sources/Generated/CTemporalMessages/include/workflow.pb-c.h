@@ -586,63 +586,30 @@ struct  Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo
 /* Temporal__Api__Workflow__V1__WorkflowExecutionInfo methods */
 void   temporal__api__workflow__v1__workflow_execution_info__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionInfo         *message);
-size_t temporal__api__workflow__v1__workflow_execution_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionInfo   *message);
-size_t temporal__api__workflow__v1__workflow_execution_info__pack
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__workflow_execution_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__WorkflowExecutionInfo *
        temporal__api__workflow__v1__workflow_execution_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__workflow_execution_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__WorkflowExecutionInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry methods */
 void   temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry         *message);
 /* Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo methods */
 void   temporal__api__workflow__v1__workflow_execution_extended_info__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo         *message);
-size_t temporal__api__workflow__v1__workflow_execution_extended_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo   *message);
-size_t temporal__api__workflow__v1__workflow_execution_extended_info__pack
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__workflow_execution_extended_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo *
        temporal__api__workflow__v1__workflow_execution_extended_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__workflow_execution_extended_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo methods */
 void   temporal__api__workflow__v1__workflow_execution_pause_info__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo         *message);
-size_t temporal__api__workflow__v1__workflow_execution_pause_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo   *message);
-size_t temporal__api__workflow__v1__workflow_execution_pause_info__pack
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__workflow_execution_pause_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *
        temporal__api__workflow__v1__workflow_execution_pause_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__workflow_execution_pause_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride methods */
 void   temporal__api__workflow__v1__versioning_override__pinned_override__init
                      (Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride         *message);
@@ -652,79 +619,35 @@ void   temporal__api__workflow__v1__versioning_override__one_time_override__init
 /* Temporal__Api__Workflow__V1__VersioningOverride methods */
 void   temporal__api__workflow__v1__versioning_override__init
                      (Temporal__Api__Workflow__V1__VersioningOverride         *message);
-size_t temporal__api__workflow__v1__versioning_override__get_packed_size
-                     (const Temporal__Api__Workflow__V1__VersioningOverride   *message);
-size_t temporal__api__workflow__v1__versioning_override__pack
-                     (const Temporal__Api__Workflow__V1__VersioningOverride   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__versioning_override__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__VersioningOverride   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__VersioningOverride *
        temporal__api__workflow__v1__versioning_override__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__versioning_override__free_unpacked
-                     (Temporal__Api__Workflow__V1__VersioningOverride *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo methods */
 void   temporal__api__workflow__v1__workflow_execution_versioning_info__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo         *message);
-size_t temporal__api__workflow__v1__workflow_execution_versioning_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo   *message);
-size_t temporal__api__workflow__v1__workflow_execution_versioning_info__pack
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__workflow_execution_versioning_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *
        temporal__api__workflow__v1__workflow_execution_versioning_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__workflow_execution_versioning_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__DeploymentVersionTransition methods */
 void   temporal__api__workflow__v1__deployment_version_transition__init
                      (Temporal__Api__Workflow__V1__DeploymentVersionTransition         *message);
-size_t temporal__api__workflow__v1__deployment_version_transition__get_packed_size
-                     (const Temporal__Api__Workflow__V1__DeploymentVersionTransition   *message);
-size_t temporal__api__workflow__v1__deployment_version_transition__pack
-                     (const Temporal__Api__Workflow__V1__DeploymentVersionTransition   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__deployment_version_transition__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__DeploymentVersionTransition   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__DeploymentVersionTransition *
        temporal__api__workflow__v1__deployment_version_transition__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__deployment_version_transition__free_unpacked
-                     (Temporal__Api__Workflow__V1__DeploymentVersionTransition *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__WorkflowExecutionOptions methods */
 void   temporal__api__workflow__v1__workflow_execution_options__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionOptions         *message);
-size_t temporal__api__workflow__v1__workflow_execution_options__get_packed_size
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionOptions   *message);
-size_t temporal__api__workflow__v1__workflow_execution_options__pack
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionOptions   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__workflow_execution_options__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionOptions   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__WorkflowExecutionOptions *
        temporal__api__workflow__v1__workflow_execution_options__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__workflow_execution_options__free_unpacked
-                     (Temporal__Api__Workflow__V1__WorkflowExecutionOptions *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow methods */
 void   temporal__api__workflow__v1__post_reset_operation__signal_workflow__init
                      (Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow         *message);
@@ -734,79 +657,35 @@ void   temporal__api__workflow__v1__post_reset_operation__update_workflow_option
 /* Temporal__Api__Workflow__V1__PostResetOperation methods */
 void   temporal__api__workflow__v1__post_reset_operation__init
                      (Temporal__Api__Workflow__V1__PostResetOperation         *message);
-size_t temporal__api__workflow__v1__post_reset_operation__get_packed_size
-                     (const Temporal__Api__Workflow__V1__PostResetOperation   *message);
-size_t temporal__api__workflow__v1__post_reset_operation__pack
-                     (const Temporal__Api__Workflow__V1__PostResetOperation   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__post_reset_operation__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__PostResetOperation   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__PostResetOperation *
        temporal__api__workflow__v1__post_reset_operation__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__post_reset_operation__free_unpacked
-                     (Temporal__Api__Workflow__V1__PostResetOperation *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__WorkflowExecutionConfig methods */
 void   temporal__api__workflow__v1__workflow_execution_config__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionConfig         *message);
-size_t temporal__api__workflow__v1__workflow_execution_config__get_packed_size
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionConfig   *message);
-size_t temporal__api__workflow__v1__workflow_execution_config__pack
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionConfig   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__workflow_execution_config__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__WorkflowExecutionConfig   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__WorkflowExecutionConfig *
        temporal__api__workflow__v1__workflow_execution_config__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__workflow_execution_config__free_unpacked
-                     (Temporal__Api__Workflow__V1__WorkflowExecutionConfig *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo methods */
 void   temporal__api__workflow__v1__pending_workflow_task_info__init
                      (Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo         *message);
-size_t temporal__api__workflow__v1__pending_workflow_task_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo   *message);
-size_t temporal__api__workflow__v1__pending_workflow_task_info__pack
-                     (const Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__pending_workflow_task_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo *
        temporal__api__workflow__v1__pending_workflow_task_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__pending_workflow_task_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__PendingChildExecutionInfo methods */
 void   temporal__api__workflow__v1__pending_child_execution_info__init
                      (Temporal__Api__Workflow__V1__PendingChildExecutionInfo         *message);
-size_t temporal__api__workflow__v1__pending_child_execution_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__PendingChildExecutionInfo   *message);
-size_t temporal__api__workflow__v1__pending_child_execution_info__pack
-                     (const Temporal__Api__Workflow__V1__PendingChildExecutionInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__pending_child_execution_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__PendingChildExecutionInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__PendingChildExecutionInfo *
        temporal__api__workflow__v1__pending_child_execution_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__pending_child_execution_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__PendingChildExecutionInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo__Manual methods */
 void   temporal__api__workflow__v1__pending_activity_info__pause_info__manual__init
                      (Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo__Manual         *message);
@@ -816,22 +695,11 @@ void   temporal__api__workflow__v1__pending_activity_info__pause_info__init
 /* Temporal__Api__Workflow__V1__PendingActivityInfo methods */
 void   temporal__api__workflow__v1__pending_activity_info__init
                      (Temporal__Api__Workflow__V1__PendingActivityInfo         *message);
-size_t temporal__api__workflow__v1__pending_activity_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__PendingActivityInfo   *message);
-size_t temporal__api__workflow__v1__pending_activity_info__pack
-                     (const Temporal__Api__Workflow__V1__PendingActivityInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__pending_activity_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__PendingActivityInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__PendingActivityInfo *
        temporal__api__workflow__v1__pending_activity_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__pending_activity_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__PendingActivityInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed methods */
 void   temporal__api__workflow__v1__callback_info__workflow_closed__init
                      (Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed         *message);
@@ -844,155 +712,67 @@ void   temporal__api__workflow__v1__callback_info__trigger__init
 /* Temporal__Api__Workflow__V1__CallbackInfo methods */
 void   temporal__api__workflow__v1__callback_info__init
                      (Temporal__Api__Workflow__V1__CallbackInfo         *message);
-size_t temporal__api__workflow__v1__callback_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__CallbackInfo   *message);
-size_t temporal__api__workflow__v1__callback_info__pack
-                     (const Temporal__Api__Workflow__V1__CallbackInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__callback_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__CallbackInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__CallbackInfo *
        temporal__api__workflow__v1__callback_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__callback_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__CallbackInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__PendingNexusOperationInfo methods */
 void   temporal__api__workflow__v1__pending_nexus_operation_info__init
                      (Temporal__Api__Workflow__V1__PendingNexusOperationInfo         *message);
-size_t temporal__api__workflow__v1__pending_nexus_operation_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__PendingNexusOperationInfo   *message);
-size_t temporal__api__workflow__v1__pending_nexus_operation_info__pack
-                     (const Temporal__Api__Workflow__V1__PendingNexusOperationInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__pending_nexus_operation_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__PendingNexusOperationInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__PendingNexusOperationInfo *
        temporal__api__workflow__v1__pending_nexus_operation_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__pending_nexus_operation_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__PendingNexusOperationInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__NexusOperationCancellationInfo methods */
 void   temporal__api__workflow__v1__nexus_operation_cancellation_info__init
                      (Temporal__Api__Workflow__V1__NexusOperationCancellationInfo         *message);
-size_t temporal__api__workflow__v1__nexus_operation_cancellation_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo   *message);
-size_t temporal__api__workflow__v1__nexus_operation_cancellation_info__pack
-                     (const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__nexus_operation_cancellation_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *
        temporal__api__workflow__v1__nexus_operation_cancellation_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__nexus_operation_cancellation_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__OnConflictOptions methods */
 void   temporal__api__workflow__v1__on_conflict_options__init
                      (Temporal__Api__Workflow__V1__OnConflictOptions         *message);
-size_t temporal__api__workflow__v1__on_conflict_options__get_packed_size
-                     (const Temporal__Api__Workflow__V1__OnConflictOptions   *message);
-size_t temporal__api__workflow__v1__on_conflict_options__pack
-                     (const Temporal__Api__Workflow__V1__OnConflictOptions   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__on_conflict_options__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__OnConflictOptions   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__OnConflictOptions *
        temporal__api__workflow__v1__on_conflict_options__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__on_conflict_options__free_unpacked
-                     (Temporal__Api__Workflow__V1__OnConflictOptions *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__RequestIdInfo methods */
 void   temporal__api__workflow__v1__request_id_info__init
                      (Temporal__Api__Workflow__V1__RequestIdInfo         *message);
-size_t temporal__api__workflow__v1__request_id_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__RequestIdInfo   *message);
-size_t temporal__api__workflow__v1__request_id_info__pack
-                     (const Temporal__Api__Workflow__V1__RequestIdInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__request_id_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__RequestIdInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__RequestIdInfo *
        temporal__api__workflow__v1__request_id_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__request_id_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__RequestIdInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__ResetPoints methods */
 void   temporal__api__workflow__v1__reset_points__init
                      (Temporal__Api__Workflow__V1__ResetPoints         *message);
-size_t temporal__api__workflow__v1__reset_points__get_packed_size
-                     (const Temporal__Api__Workflow__V1__ResetPoints   *message);
-size_t temporal__api__workflow__v1__reset_points__pack
-                     (const Temporal__Api__Workflow__V1__ResetPoints   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__reset_points__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__ResetPoints   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__ResetPoints *
        temporal__api__workflow__v1__reset_points__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__reset_points__free_unpacked
-                     (Temporal__Api__Workflow__V1__ResetPoints *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__ResetPointInfo methods */
 void   temporal__api__workflow__v1__reset_point_info__init
                      (Temporal__Api__Workflow__V1__ResetPointInfo         *message);
-size_t temporal__api__workflow__v1__reset_point_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__ResetPointInfo   *message);
-size_t temporal__api__workflow__v1__reset_point_info__pack
-                     (const Temporal__Api__Workflow__V1__ResetPointInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__reset_point_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__ResetPointInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__ResetPointInfo *
        temporal__api__workflow__v1__reset_point_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__reset_point_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__ResetPointInfo *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo methods */
 void   temporal__api__workflow__v1__new_workflow_execution_info__init
                      (Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo         *message);
-size_t temporal__api__workflow__v1__new_workflow_execution_info__get_packed_size
-                     (const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo   *message);
-size_t temporal__api__workflow__v1__new_workflow_execution_info__pack
-                     (const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflow__v1__new_workflow_execution_info__pack_to_buffer
-                     (const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *
        temporal__api__workflow__v1__new_workflow_execution_info__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflow__v1__new_workflow_execution_info__free_unpacked
-                     (Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionInfo_Closure)

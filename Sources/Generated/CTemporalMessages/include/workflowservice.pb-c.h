@@ -2313,509 +2313,223 @@ struct  Temporal__Api__Workflowservice__V1__CountWorkersResponse
 /* Temporal__Api__Workflowservice__V1__GetSystemInfoRequest methods */
 void   temporal__api__workflowservice__v1__get_system_info_request__init
                      (Temporal__Api__Workflowservice__V1__GetSystemInfoRequest         *message);
-size_t temporal__api__workflowservice__v1__get_system_info_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetSystemInfoRequest   *message);
-size_t temporal__api__workflowservice__v1__get_system_info_request__pack
-                     (const Temporal__Api__Workflowservice__V1__GetSystemInfoRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__get_system_info_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetSystemInfoRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__GetSystemInfoRequest *
        temporal__api__workflowservice__v1__get_system_info_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__get_system_info_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetSystemInfoRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__GetSystemInfoResponse__Capabilities methods */
 void   temporal__api__workflowservice__v1__get_system_info_response__capabilities__init
                      (Temporal__Api__Workflowservice__V1__GetSystemInfoResponse__Capabilities         *message);
 /* Temporal__Api__Workflowservice__V1__GetSystemInfoResponse methods */
 void   temporal__api__workflowservice__v1__get_system_info_response__init
                      (Temporal__Api__Workflowservice__V1__GetSystemInfoResponse         *message);
-size_t temporal__api__workflowservice__v1__get_system_info_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetSystemInfoResponse   *message);
-size_t temporal__api__workflowservice__v1__get_system_info_response__pack
-                     (const Temporal__Api__Workflowservice__V1__GetSystemInfoResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__get_system_info_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetSystemInfoResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__GetSystemInfoResponse *
        temporal__api__workflowservice__v1__get_system_info_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__get_system_info_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetSystemInfoResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__GetClusterInfoRequest methods */
 void   temporal__api__workflowservice__v1__get_cluster_info_request__init
                      (Temporal__Api__Workflowservice__V1__GetClusterInfoRequest         *message);
-size_t temporal__api__workflowservice__v1__get_cluster_info_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetClusterInfoRequest   *message);
-size_t temporal__api__workflowservice__v1__get_cluster_info_request__pack
-                     (const Temporal__Api__Workflowservice__V1__GetClusterInfoRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__get_cluster_info_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetClusterInfoRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__GetClusterInfoRequest *
        temporal__api__workflowservice__v1__get_cluster_info_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__get_cluster_info_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetClusterInfoRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__GetClusterInfoResponse__SupportedClientsEntry methods */
 void   temporal__api__workflowservice__v1__get_cluster_info_response__supported_clients_entry__init
                      (Temporal__Api__Workflowservice__V1__GetClusterInfoResponse__SupportedClientsEntry         *message);
 /* Temporal__Api__Workflowservice__V1__GetClusterInfoResponse methods */
 void   temporal__api__workflowservice__v1__get_cluster_info_response__init
                      (Temporal__Api__Workflowservice__V1__GetClusterInfoResponse         *message);
-size_t temporal__api__workflowservice__v1__get_cluster_info_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetClusterInfoResponse   *message);
-size_t temporal__api__workflowservice__v1__get_cluster_info_response__pack
-                     (const Temporal__Api__Workflowservice__V1__GetClusterInfoResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__get_cluster_info_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetClusterInfoResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__GetClusterInfoResponse *
        temporal__api__workflowservice__v1__get_cluster_info_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__get_cluster_info_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetClusterInfoResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest methods */
 void   temporal__api__workflowservice__v1__describe_namespace_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest         *message);
-size_t temporal__api__workflowservice__v1__describe_namespace_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest   *message);
-size_t temporal__api__workflowservice__v1__describe_namespace_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_namespace_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest *
        temporal__api__workflowservice__v1__describe_namespace_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_namespace_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse methods */
 void   temporal__api__workflowservice__v1__describe_namespace_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse         *message);
-size_t temporal__api__workflowservice__v1__describe_namespace_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse   *message);
-size_t temporal__api__workflowservice__v1__describe_namespace_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_namespace_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse *
        temporal__api__workflowservice__v1__describe_namespace_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_namespace_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListNamespacesRequest methods */
 void   temporal__api__workflowservice__v1__list_namespaces_request__init
                      (Temporal__Api__Workflowservice__V1__ListNamespacesRequest         *message);
-size_t temporal__api__workflowservice__v1__list_namespaces_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListNamespacesRequest   *message);
-size_t temporal__api__workflowservice__v1__list_namespaces_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListNamespacesRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_namespaces_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListNamespacesRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListNamespacesRequest *
        temporal__api__workflowservice__v1__list_namespaces_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_namespaces_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListNamespacesRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListNamespacesResponse methods */
 void   temporal__api__workflowservice__v1__list_namespaces_response__init
                      (Temporal__Api__Workflowservice__V1__ListNamespacesResponse         *message);
-size_t temporal__api__workflowservice__v1__list_namespaces_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListNamespacesResponse   *message);
-size_t temporal__api__workflowservice__v1__list_namespaces_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListNamespacesResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_namespaces_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListNamespacesResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListNamespacesResponse *
        temporal__api__workflowservice__v1__list_namespaces_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_namespaces_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListNamespacesResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry methods */
 void   temporal__api__workflowservice__v1__register_namespace_request__data_entry__init
                      (Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry         *message);
 /* Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest methods */
 void   temporal__api__workflowservice__v1__register_namespace_request__init
                      (Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest         *message);
-size_t temporal__api__workflowservice__v1__register_namespace_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest   *message);
-size_t temporal__api__workflowservice__v1__register_namespace_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__register_namespace_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *
        temporal__api__workflowservice__v1__register_namespace_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__register_namespace_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse methods */
 void   temporal__api__workflowservice__v1__register_namespace_response__init
                      (Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse         *message);
-size_t temporal__api__workflowservice__v1__register_namespace_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse   *message);
-size_t temporal__api__workflowservice__v1__register_namespace_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__register_namespace_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *
        temporal__api__workflowservice__v1__register_namespace_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__register_namespace_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest methods */
 void   temporal__api__workflowservice__v1__update_namespace_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest         *message);
-size_t temporal__api__workflowservice__v1__update_namespace_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest   *message);
-size_t temporal__api__workflowservice__v1__update_namespace_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_namespace_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *
        temporal__api__workflowservice__v1__update_namespace_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_namespace_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse methods */
 void   temporal__api__workflowservice__v1__update_namespace_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse         *message);
-size_t temporal__api__workflowservice__v1__update_namespace_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse   *message);
-size_t temporal__api__workflowservice__v1__update_namespace_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_namespace_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *
        temporal__api__workflowservice__v1__update_namespace_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_namespace_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest methods */
 void   temporal__api__workflowservice__v1__deprecate_namespace_request__init
                      (Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest         *message);
-size_t temporal__api__workflowservice__v1__deprecate_namespace_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest   *message);
-size_t temporal__api__workflowservice__v1__deprecate_namespace_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__deprecate_namespace_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *
        temporal__api__workflowservice__v1__deprecate_namespace_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__deprecate_namespace_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse methods */
 void   temporal__api__workflowservice__v1__deprecate_namespace_response__init
                      (Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse         *message);
-size_t temporal__api__workflowservice__v1__deprecate_namespace_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse   *message);
-size_t temporal__api__workflowservice__v1__deprecate_namespace_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__deprecate_namespace_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *
        temporal__api__workflowservice__v1__deprecate_namespace_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__deprecate_namespace_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest methods */
 void   temporal__api__workflowservice__v1__delete_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__delete_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__delete_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__delete_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__delete_workflow_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__delete_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse methods */
 void   temporal__api__workflowservice__v1__delete_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__delete_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__delete_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__delete_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__delete_workflow_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__delete_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest methods */
 void   temporal__api__workflowservice__v1__start_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__start_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__start_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__start_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__start_workflow_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__start_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse methods */
 void   temporal__api__workflowservice__v1__start_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__start_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__start_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__start_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__start_workflow_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__start_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest methods */
 void   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse methods */
 void   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse methods */
 void   temporal__api__workflowservice__v1__get_workflow_execution_history_response__init
                      (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse         *message);
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse   *message);
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_response__pack
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse *
        temporal__api__workflowservice__v1__get_workflow_execution_history_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__get_workflow_execution_history_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest methods */
 void   temporal__api__workflowservice__v1__get_workflow_execution_history_request__init
                      (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest         *message);
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest   *message);
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_request__pack
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest *
        temporal__api__workflowservice__v1__get_workflow_execution_history_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__get_workflow_execution_history_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest methods */
 void   temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__init
                      (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest         *message);
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest   *message);
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__pack
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest *
        temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse methods */
 void   temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__init
                      (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse         *message);
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse   *message);
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__pack
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse *
        temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest methods */
 void   temporal__api__workflowservice__v1__poll_workflow_task_queue_request__init
                      (Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest         *message);
-size_t temporal__api__workflowservice__v1__poll_workflow_task_queue_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest   *message);
-size_t temporal__api__workflowservice__v1__poll_workflow_task_queue_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__poll_workflow_task_queue_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest *
        temporal__api__workflowservice__v1__poll_workflow_task_queue_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__poll_workflow_task_queue_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__QueriesEntry methods */
 void   temporal__api__workflowservice__v1__poll_workflow_task_queue_response__queries_entry__init
                      (Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__QueriesEntry         *message);
 /* Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse methods */
 void   temporal__api__workflowservice__v1__poll_workflow_task_queue_response__init
                      (Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse         *message);
-size_t temporal__api__workflowservice__v1__poll_workflow_task_queue_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse   *message);
-size_t temporal__api__workflowservice__v1__poll_workflow_task_queue_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__poll_workflow_task_queue_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse *
        temporal__api__workflowservice__v1__poll_workflow_task_queue_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__poll_workflow_task_queue_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities methods */
 void   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__init
                      (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities         *message);
@@ -2825,1282 +2539,545 @@ void   temporal__api__workflowservice__v1__respond_workflow_task_completed_reque
 /* Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest methods */
 void   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__init
                      (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest         *message);
-size_t temporal__api__workflowservice__v1__respond_workflow_task_completed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest   *message);
-size_t temporal__api__workflowservice__v1__respond_workflow_task_completed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_workflow_task_completed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest *
        temporal__api__workflowservice__v1__respond_workflow_task_completed_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse methods */
 void   temporal__api__workflowservice__v1__respond_workflow_task_completed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse         *message);
-size_t temporal__api__workflowservice__v1__respond_workflow_task_completed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse   *message);
-size_t temporal__api__workflowservice__v1__respond_workflow_task_completed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_workflow_task_completed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse *
        temporal__api__workflowservice__v1__respond_workflow_task_completed_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_workflow_task_completed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest methods */
 void   temporal__api__workflowservice__v1__respond_workflow_task_failed_request__init
                      (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest         *message);
-size_t temporal__api__workflowservice__v1__respond_workflow_task_failed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest   *message);
-size_t temporal__api__workflowservice__v1__respond_workflow_task_failed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_workflow_task_failed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest *
        temporal__api__workflowservice__v1__respond_workflow_task_failed_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_workflow_task_failed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse methods */
 void   temporal__api__workflowservice__v1__respond_workflow_task_failed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse         *message);
-size_t temporal__api__workflowservice__v1__respond_workflow_task_failed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse   *message);
-size_t temporal__api__workflowservice__v1__respond_workflow_task_failed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_workflow_task_failed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse *
        temporal__api__workflowservice__v1__respond_workflow_task_failed_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_workflow_task_failed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest methods */
 void   temporal__api__workflowservice__v1__poll_activity_task_queue_request__init
                      (Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest         *message);
-size_t temporal__api__workflowservice__v1__poll_activity_task_queue_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest   *message);
-size_t temporal__api__workflowservice__v1__poll_activity_task_queue_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__poll_activity_task_queue_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest *
        temporal__api__workflowservice__v1__poll_activity_task_queue_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__poll_activity_task_queue_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse methods */
 void   temporal__api__workflowservice__v1__poll_activity_task_queue_response__init
                      (Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse         *message);
-size_t temporal__api__workflowservice__v1__poll_activity_task_queue_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse   *message);
-size_t temporal__api__workflowservice__v1__poll_activity_task_queue_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__poll_activity_task_queue_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse *
        temporal__api__workflowservice__v1__poll_activity_task_queue_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__poll_activity_task_queue_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest methods */
 void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__init
                      (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest         *message);
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest   *message);
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest *
        temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse methods */
 void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__init
                      (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse         *message);
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse   *message);
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse *
        temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest methods */
 void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__init
                      (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest         *message);
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest   *message);
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest *
        temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse methods */
 void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__init
                      (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse         *message);
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse   *message);
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse *
        temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__record_activity_task_heartbeat_by_id_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatByIdResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest methods */
 void   temporal__api__workflowservice__v1__respond_activity_task_completed_request__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest         *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest   *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest *
        temporal__api__workflowservice__v1__respond_activity_task_completed_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_activity_task_completed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse methods */
 void   temporal__api__workflowservice__v1__respond_activity_task_completed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse         *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse   *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse *
        temporal__api__workflowservice__v1__respond_activity_task_completed_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_activity_task_completed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest methods */
 void   temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest         *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest   *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest *
        temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse methods */
 void   temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse         *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse   *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse *
        temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_activity_task_completed_by_id_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCompletedByIdResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest methods */
 void   temporal__api__workflowservice__v1__respond_activity_task_failed_request__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest         *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest   *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest *
        temporal__api__workflowservice__v1__respond_activity_task_failed_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_activity_task_failed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse methods */
 void   temporal__api__workflowservice__v1__respond_activity_task_failed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse         *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse   *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse *
        temporal__api__workflowservice__v1__respond_activity_task_failed_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_activity_task_failed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest methods */
 void   temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest         *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest   *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest *
        temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse methods */
 void   temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse         *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse   *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse *
        temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest methods */
 void   temporal__api__workflowservice__v1__respond_activity_task_canceled_request__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest         *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest   *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest *
        temporal__api__workflowservice__v1__respond_activity_task_canceled_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_activity_task_canceled_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse methods */
 void   temporal__api__workflowservice__v1__respond_activity_task_canceled_response__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse         *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse   *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse *
        temporal__api__workflowservice__v1__respond_activity_task_canceled_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_activity_task_canceled_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest methods */
 void   temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest         *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest   *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest *
        temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse methods */
 void   temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__init
                      (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse         *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse   *message);
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse *
        temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledByIdResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest methods */
 void   temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse methods */
 void   temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest methods */
 void   temporal__api__workflowservice__v1__signal_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__signal_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__signal_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__signal_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__signal_workflow_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__signal_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse methods */
 void   temporal__api__workflowservice__v1__signal_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__signal_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__signal_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__signal_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__signal_workflow_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__signal_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest methods */
 void   temporal__api__workflowservice__v1__terminate_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__terminate_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__terminate_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__terminate_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__terminate_workflow_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__terminate_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse methods */
 void   temporal__api__workflowservice__v1__terminate_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__terminate_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__terminate_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__terminate_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__terminate_workflow_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__terminate_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest methods */
 void   temporal__api__workflowservice__v1__pause_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__pause_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__pause_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__pause_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__pause_workflow_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__pause_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse methods */
 void   temporal__api__workflowservice__v1__pause_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__pause_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__pause_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__pause_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__pause_workflow_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__pause_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest methods */
 void   temporal__api__workflowservice__v1__unpause_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__unpause_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__unpause_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__unpause_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__unpause_workflow_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__unpause_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse methods */
 void   temporal__api__workflowservice__v1__unpause_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__unpause_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__unpause_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__unpause_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__unpause_workflow_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__unpause_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest methods */
 void   temporal__api__workflowservice__v1__list_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest         *message);
-size_t temporal__api__workflowservice__v1__list_workflow_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest   *message);
-size_t temporal__api__workflowservice__v1__list_workflow_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_workflow_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *
        temporal__api__workflowservice__v1__list_workflow_executions_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_workflow_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse methods */
 void   temporal__api__workflowservice__v1__list_workflow_executions_response__init
                      (Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse         *message);
-size_t temporal__api__workflowservice__v1__list_workflow_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse   *message);
-size_t temporal__api__workflowservice__v1__list_workflow_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_workflow_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse *
        temporal__api__workflowservice__v1__list_workflow_executions_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_workflow_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest methods */
 void   temporal__api__workflowservice__v1__list_open_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest         *message);
-size_t temporal__api__workflowservice__v1__list_open_workflow_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest   *message);
-size_t temporal__api__workflowservice__v1__list_open_workflow_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_open_workflow_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *
        temporal__api__workflowservice__v1__list_open_workflow_executions_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_open_workflow_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse methods */
 void   temporal__api__workflowservice__v1__list_open_workflow_executions_response__init
                      (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse         *message);
-size_t temporal__api__workflowservice__v1__list_open_workflow_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse   *message);
-size_t temporal__api__workflowservice__v1__list_open_workflow_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_open_workflow_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *
        temporal__api__workflowservice__v1__list_open_workflow_executions_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_open_workflow_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest methods */
 void   temporal__api__workflowservice__v1__list_closed_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest         *message);
-size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest   *message);
-size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *
        temporal__api__workflowservice__v1__list_closed_workflow_executions_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_closed_workflow_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse methods */
 void   temporal__api__workflowservice__v1__list_closed_workflow_executions_response__init
                      (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse         *message);
-size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse   *message);
-size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *
        temporal__api__workflowservice__v1__list_closed_workflow_executions_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_closed_workflow_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest methods */
 void   temporal__api__workflowservice__v1__scan_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest         *message);
-size_t temporal__api__workflowservice__v1__scan_workflow_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest   *message);
-size_t temporal__api__workflowservice__v1__scan_workflow_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__scan_workflow_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *
        temporal__api__workflowservice__v1__scan_workflow_executions_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__scan_workflow_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse methods */
 void   temporal__api__workflowservice__v1__scan_workflow_executions_response__init
                      (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse         *message);
-size_t temporal__api__workflowservice__v1__scan_workflow_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse   *message);
-size_t temporal__api__workflowservice__v1__scan_workflow_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__scan_workflow_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *
        temporal__api__workflowservice__v1__scan_workflow_executions_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__scan_workflow_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest methods */
 void   temporal__api__workflowservice__v1__get_search_attributes_request__init
                      (Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest         *message);
-size_t temporal__api__workflowservice__v1__get_search_attributes_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest   *message);
-size_t temporal__api__workflowservice__v1__get_search_attributes_request__pack
-                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__get_search_attributes_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *
        temporal__api__workflowservice__v1__get_search_attributes_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__get_search_attributes_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry methods */
 void   temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__init
                      (Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry         *message);
 /* Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse methods */
 void   temporal__api__workflowservice__v1__get_search_attributes_response__init
                      (Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse         *message);
-size_t temporal__api__workflowservice__v1__get_search_attributes_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse   *message);
-size_t temporal__api__workflowservice__v1__get_search_attributes_response__pack
-                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__get_search_attributes_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *
        temporal__api__workflowservice__v1__get_search_attributes_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__get_search_attributes_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest methods */
 void   temporal__api__workflowservice__v1__count_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest         *message);
-size_t temporal__api__workflowservice__v1__count_workflow_executions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest   *message);
-size_t temporal__api__workflowservice__v1__count_workflow_executions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__count_workflow_executions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *
        temporal__api__workflowservice__v1__count_workflow_executions_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__count_workflow_executions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse__AggregationGroup methods */
 void   temporal__api__workflowservice__v1__count_workflow_executions_response__aggregation_group__init
                      (Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse__AggregationGroup         *message);
 /* Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse methods */
 void   temporal__api__workflowservice__v1__count_workflow_executions_response__init
                      (Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse         *message);
-size_t temporal__api__workflowservice__v1__count_workflow_executions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse   *message);
-size_t temporal__api__workflowservice__v1__count_workflow_executions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__count_workflow_executions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse *
        temporal__api__workflowservice__v1__count_workflow_executions_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__count_workflow_executions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest methods */
 void   temporal__api__workflowservice__v1__respond_query_task_completed_request__init
                      (Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest         *message);
-size_t temporal__api__workflowservice__v1__respond_query_task_completed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest   *message);
-size_t temporal__api__workflowservice__v1__respond_query_task_completed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_query_task_completed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *
        temporal__api__workflowservice__v1__respond_query_task_completed_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_query_task_completed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse methods */
 void   temporal__api__workflowservice__v1__respond_query_task_completed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse         *message);
-size_t temporal__api__workflowservice__v1__respond_query_task_completed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse   *message);
-size_t temporal__api__workflowservice__v1__respond_query_task_completed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_query_task_completed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse *
        temporal__api__workflowservice__v1__respond_query_task_completed_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_query_task_completed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest methods */
 void   temporal__api__workflowservice__v1__reset_sticky_task_queue_request__init
                      (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest         *message);
-size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest   *message);
-size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *
        temporal__api__workflowservice__v1__reset_sticky_task_queue_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__reset_sticky_task_queue_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse methods */
 void   temporal__api__workflowservice__v1__reset_sticky_task_queue_response__init
                      (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse         *message);
-size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse   *message);
-size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *
        temporal__api__workflowservice__v1__reset_sticky_task_queue_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__reset_sticky_task_queue_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest methods */
 void   temporal__api__workflowservice__v1__shutdown_worker_request__init
                      (Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest         *message);
-size_t temporal__api__workflowservice__v1__shutdown_worker_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest   *message);
-size_t temporal__api__workflowservice__v1__shutdown_worker_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__shutdown_worker_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *
        temporal__api__workflowservice__v1__shutdown_worker_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__shutdown_worker_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse methods */
 void   temporal__api__workflowservice__v1__shutdown_worker_response__init
                      (Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse         *message);
-size_t temporal__api__workflowservice__v1__shutdown_worker_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse   *message);
-size_t temporal__api__workflowservice__v1__shutdown_worker_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__shutdown_worker_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse *
        temporal__api__workflowservice__v1__shutdown_worker_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__shutdown_worker_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest methods */
 void   temporal__api__workflowservice__v1__record_worker_heartbeat_request__init
                      (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest         *message);
-size_t temporal__api__workflowservice__v1__record_worker_heartbeat_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest   *message);
-size_t temporal__api__workflowservice__v1__record_worker_heartbeat_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__record_worker_heartbeat_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *
        temporal__api__workflowservice__v1__record_worker_heartbeat_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__record_worker_heartbeat_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse methods */
 void   temporal__api__workflowservice__v1__record_worker_heartbeat_response__init
                      (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse         *message);
-size_t temporal__api__workflowservice__v1__record_worker_heartbeat_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse   *message);
-size_t temporal__api__workflowservice__v1__record_worker_heartbeat_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__record_worker_heartbeat_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *
        temporal__api__workflowservice__v1__record_worker_heartbeat_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__record_worker_heartbeat_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListWorkersRequest methods */
 void   temporal__api__workflowservice__v1__list_workers_request__init
                      (Temporal__Api__Workflowservice__V1__ListWorkersRequest         *message);
-size_t temporal__api__workflowservice__v1__list_workers_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListWorkersRequest   *message);
-size_t temporal__api__workflowservice__v1__list_workers_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListWorkersRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_workers_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListWorkersRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListWorkersRequest *
        temporal__api__workflowservice__v1__list_workers_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_workers_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListWorkersRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListWorkersResponse methods */
 void   temporal__api__workflowservice__v1__list_workers_response__init
                      (Temporal__Api__Workflowservice__V1__ListWorkersResponse         *message);
-size_t temporal__api__workflowservice__v1__list_workers_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListWorkersResponse   *message);
-size_t temporal__api__workflowservice__v1__list_workers_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListWorkersResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_workers_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListWorkersResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListWorkersResponse *
        temporal__api__workflowservice__v1__list_workers_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_workers_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListWorkersResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeWorkerRequest methods */
 void   temporal__api__workflowservice__v1__describe_worker_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkerRequest         *message);
-size_t temporal__api__workflowservice__v1__describe_worker_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest   *message);
-size_t temporal__api__workflowservice__v1__describe_worker_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_worker_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *
        temporal__api__workflowservice__v1__describe_worker_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_worker_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeWorkerResponse methods */
 void   temporal__api__workflowservice__v1__describe_worker_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkerResponse         *message);
-size_t temporal__api__workflowservice__v1__describe_worker_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse   *message);
-size_t temporal__api__workflowservice__v1__describe_worker_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_worker_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *
        temporal__api__workflowservice__v1__describe_worker_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_worker_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__QueryWorkflowRequest methods */
 void   temporal__api__workflowservice__v1__query_workflow_request__init
                      (Temporal__Api__Workflowservice__V1__QueryWorkflowRequest         *message);
-size_t temporal__api__workflowservice__v1__query_workflow_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest   *message);
-size_t temporal__api__workflowservice__v1__query_workflow_request__pack
-                     (const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__query_workflow_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *
        temporal__api__workflowservice__v1__query_workflow_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__query_workflow_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__QueryWorkflowResponse methods */
 void   temporal__api__workflowservice__v1__query_workflow_response__init
                      (Temporal__Api__Workflowservice__V1__QueryWorkflowResponse         *message);
-size_t temporal__api__workflowservice__v1__query_workflow_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__QueryWorkflowResponse   *message);
-size_t temporal__api__workflowservice__v1__query_workflow_response__pack
-                     (const Temporal__Api__Workflowservice__V1__QueryWorkflowResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__query_workflow_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__QueryWorkflowResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__QueryWorkflowResponse *
        temporal__api__workflowservice__v1__query_workflow_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__query_workflow_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__QueryWorkflowResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest methods */
 void   temporal__api__workflowservice__v1__describe_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__describe_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__describe_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__describe_workflow_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse methods */
 void   temporal__api__workflowservice__v1__describe_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__describe_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__describe_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__describe_workflow_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest methods */
 void   temporal__api__workflowservice__v1__poll_nexus_task_queue_request__init
                      (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest         *message);
-size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest   *message);
-size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *
        temporal__api__workflowservice__v1__poll_nexus_task_queue_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__poll_nexus_task_queue_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse methods */
 void   temporal__api__workflowservice__v1__poll_nexus_task_queue_response__init
                      (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse         *message);
-size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse   *message);
-size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *
        temporal__api__workflowservice__v1__poll_nexus_task_queue_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__poll_nexus_task_queue_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest methods */
 void   temporal__api__workflowservice__v1__respond_nexus_task_completed_request__init
                      (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest         *message);
-size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest   *message);
-size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *
        temporal__api__workflowservice__v1__respond_nexus_task_completed_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_nexus_task_completed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse methods */
 void   temporal__api__workflowservice__v1__respond_nexus_task_completed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse         *message);
-size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse   *message);
-size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *
        temporal__api__workflowservice__v1__respond_nexus_task_completed_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_nexus_task_completed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest methods */
 void   temporal__api__workflowservice__v1__respond_nexus_task_failed_request__init
                      (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest         *message);
-size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest   *message);
-size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_request__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *
        temporal__api__workflowservice__v1__respond_nexus_task_failed_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_nexus_task_failed_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse methods */
 void   temporal__api__workflowservice__v1__respond_nexus_task_failed_response__init
                      (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse         *message);
-size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse   *message);
-size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_response__pack
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *
        temporal__api__workflowservice__v1__respond_nexus_task_failed_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__respond_nexus_task_failed_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest methods */
 void   temporal__api__workflowservice__v1__describe_task_queue_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest         *message);
-size_t temporal__api__workflowservice__v1__describe_task_queue_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest   *message);
-size_t temporal__api__workflowservice__v1__describe_task_queue_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_task_queue_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *
        temporal__api__workflowservice__v1__describe_task_queue_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_task_queue_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit methods */
 void   temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__init
                      (Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit         *message);
@@ -4113,142 +3090,65 @@ void   temporal__api__workflowservice__v1__describe_task_queue_response__stats_b
 /* Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse methods */
 void   temporal__api__workflowservice__v1__describe_task_queue_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse         *message);
-size_t temporal__api__workflowservice__v1__describe_task_queue_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse   *message);
-size_t temporal__api__workflowservice__v1__describe_task_queue_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_task_queue_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse *
        temporal__api__workflowservice__v1__describe_task_queue_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_task_queue_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest methods */
 void   temporal__api__workflowservice__v1__update_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__update_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__update_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__update_workflow_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse methods */
 void   temporal__api__workflowservice__v1__update_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__update_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__update_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__update_workflow_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest methods */
 void   temporal__api__workflowservice__v1__poll_workflow_execution_update_request__init
                      (Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest         *message);
-size_t temporal__api__workflowservice__v1__poll_workflow_execution_update_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest   *message);
-size_t temporal__api__workflowservice__v1__poll_workflow_execution_update_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__poll_workflow_execution_update_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *
        temporal__api__workflowservice__v1__poll_workflow_execution_update_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__poll_workflow_execution_update_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse methods */
 void   temporal__api__workflowservice__v1__poll_workflow_execution_update_response__init
                      (Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse         *message);
-size_t temporal__api__workflowservice__v1__poll_workflow_execution_update_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse   *message);
-size_t temporal__api__workflowservice__v1__poll_workflow_execution_update_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__poll_workflow_execution_update_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse *
        temporal__api__workflowservice__v1__poll_workflow_execution_update_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__poll_workflow_execution_update_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest__Operation methods */
 void   temporal__api__workflowservice__v1__execute_multi_operation_request__operation__init
                      (Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest__Operation         *message);
 /* Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest methods */
 void   temporal__api__workflowservice__v1__execute_multi_operation_request__init
                      (Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest         *message);
-size_t temporal__api__workflowservice__v1__execute_multi_operation_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest   *message);
-size_t temporal__api__workflowservice__v1__execute_multi_operation_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__execute_multi_operation_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *
        temporal__api__workflowservice__v1__execute_multi_operation_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__execute_multi_operation_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse__Response methods */
 void   temporal__api__workflowservice__v1__execute_multi_operation_response__response__init
                      (Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse__Response         *message);
 /* Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse methods */
 void   temporal__api__workflowservice__v1__execute_multi_operation_response__init
                      (Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse         *message);
-size_t temporal__api__workflowservice__v1__execute_multi_operation_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse   *message);
-size_t temporal__api__workflowservice__v1__execute_multi_operation_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__execute_multi_operation_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse *
        temporal__api__workflowservice__v1__execute_multi_operation_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__execute_multi_operation_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate methods */
 void   temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__init
                      (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate         *message);
@@ -4261,611 +3161,259 @@ void   temporal__api__workflowservice__v1__update_task_queue_config_request__set
 /* Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest methods */
 void   temporal__api__workflowservice__v1__update_task_queue_config_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest         *message);
-size_t temporal__api__workflowservice__v1__update_task_queue_config_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest   *message);
-size_t temporal__api__workflowservice__v1__update_task_queue_config_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_task_queue_config_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *
        temporal__api__workflowservice__v1__update_task_queue_config_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_task_queue_config_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse methods */
 void   temporal__api__workflowservice__v1__update_task_queue_config_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse         *message);
-size_t temporal__api__workflowservice__v1__update_task_queue_config_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse   *message);
-size_t temporal__api__workflowservice__v1__update_task_queue_config_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_task_queue_config_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *
        temporal__api__workflowservice__v1__update_task_queue_config_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_task_queue_config_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest methods */
 void   temporal__api__workflowservice__v1__list_task_queue_partitions_request__init
                      (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest         *message);
-size_t temporal__api__workflowservice__v1__list_task_queue_partitions_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest   *message);
-size_t temporal__api__workflowservice__v1__list_task_queue_partitions_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_task_queue_partitions_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *
        temporal__api__workflowservice__v1__list_task_queue_partitions_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_task_queue_partitions_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse methods */
 void   temporal__api__workflowservice__v1__list_task_queue_partitions_response__init
                      (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse         *message);
-size_t temporal__api__workflowservice__v1__list_task_queue_partitions_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse   *message);
-size_t temporal__api__workflowservice__v1__list_task_queue_partitions_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_task_queue_partitions_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *
        temporal__api__workflowservice__v1__list_task_queue_partitions_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_task_queue_partitions_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__StartBatchOperationRequest methods */
 void   temporal__api__workflowservice__v1__start_batch_operation_request__init
                      (Temporal__Api__Workflowservice__V1__StartBatchOperationRequest         *message);
-size_t temporal__api__workflowservice__v1__start_batch_operation_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest   *message);
-size_t temporal__api__workflowservice__v1__start_batch_operation_request__pack
-                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__start_batch_operation_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *
        temporal__api__workflowservice__v1__start_batch_operation_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__start_batch_operation_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__StartBatchOperationResponse methods */
 void   temporal__api__workflowservice__v1__start_batch_operation_response__init
                      (Temporal__Api__Workflowservice__V1__StartBatchOperationResponse         *message);
-size_t temporal__api__workflowservice__v1__start_batch_operation_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse   *message);
-size_t temporal__api__workflowservice__v1__start_batch_operation_response__pack
-                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__start_batch_operation_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *
        temporal__api__workflowservice__v1__start_batch_operation_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__start_batch_operation_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__StopBatchOperationRequest methods */
 void   temporal__api__workflowservice__v1__stop_batch_operation_request__init
                      (Temporal__Api__Workflowservice__V1__StopBatchOperationRequest         *message);
-size_t temporal__api__workflowservice__v1__stop_batch_operation_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest   *message);
-size_t temporal__api__workflowservice__v1__stop_batch_operation_request__pack
-                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__stop_batch_operation_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *
        temporal__api__workflowservice__v1__stop_batch_operation_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__stop_batch_operation_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__StopBatchOperationResponse methods */
 void   temporal__api__workflowservice__v1__stop_batch_operation_response__init
                      (Temporal__Api__Workflowservice__V1__StopBatchOperationResponse         *message);
-size_t temporal__api__workflowservice__v1__stop_batch_operation_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse   *message);
-size_t temporal__api__workflowservice__v1__stop_batch_operation_response__pack
-                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__stop_batch_operation_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *
        temporal__api__workflowservice__v1__stop_batch_operation_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__stop_batch_operation_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest methods */
 void   temporal__api__workflowservice__v1__describe_batch_operation_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest         *message);
-size_t temporal__api__workflowservice__v1__describe_batch_operation_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest   *message);
-size_t temporal__api__workflowservice__v1__describe_batch_operation_request__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_batch_operation_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *
        temporal__api__workflowservice__v1__describe_batch_operation_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_batch_operation_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse methods */
 void   temporal__api__workflowservice__v1__describe_batch_operation_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse         *message);
-size_t temporal__api__workflowservice__v1__describe_batch_operation_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse   *message);
-size_t temporal__api__workflowservice__v1__describe_batch_operation_response__pack
-                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__describe_batch_operation_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *
        temporal__api__workflowservice__v1__describe_batch_operation_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__describe_batch_operation_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest methods */
 void   temporal__api__workflowservice__v1__list_batch_operations_request__init
                      (Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest         *message);
-size_t temporal__api__workflowservice__v1__list_batch_operations_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest   *message);
-size_t temporal__api__workflowservice__v1__list_batch_operations_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_batch_operations_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *
        temporal__api__workflowservice__v1__list_batch_operations_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_batch_operations_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse methods */
 void   temporal__api__workflowservice__v1__list_batch_operations_response__init
                      (Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse         *message);
-size_t temporal__api__workflowservice__v1__list_batch_operations_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse   *message);
-size_t temporal__api__workflowservice__v1__list_batch_operations_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__list_batch_operations_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *
        temporal__api__workflowservice__v1__list_batch_operations_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__list_batch_operations_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest methods */
 void   temporal__api__workflowservice__v1__reset_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__reset_workflow_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__reset_workflow_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__reset_workflow_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *
        temporal__api__workflowservice__v1__reset_workflow_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__reset_workflow_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse methods */
 void   temporal__api__workflowservice__v1__reset_workflow_execution_response__init
                      (Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__reset_workflow_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__reset_workflow_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__reset_workflow_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse *
        temporal__api__workflowservice__v1__reset_workflow_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__reset_workflow_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest methods */
 void   temporal__api__workflowservice__v1__pause_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__pause_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__pause_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__pause_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *
        temporal__api__workflowservice__v1__pause_activity_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__pause_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse methods */
 void   temporal__api__workflowservice__v1__pause_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__pause_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__pause_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__pause_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse *
        temporal__api__workflowservice__v1__pause_activity_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__pause_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PauseActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest methods */
 void   temporal__api__workflowservice__v1__unpause_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__unpause_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__unpause_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__unpause_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *
        temporal__api__workflowservice__v1__unpause_activity_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__unpause_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse methods */
 void   temporal__api__workflowservice__v1__unpause_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__unpause_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__unpause_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__unpause_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse *
        temporal__api__workflowservice__v1__unpause_activity_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__unpause_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest methods */
 void   temporal__api__workflowservice__v1__reset_activity_execution_request__init
                      (Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest         *message);
-size_t temporal__api__workflowservice__v1__reset_activity_execution_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest   *message);
-size_t temporal__api__workflowservice__v1__reset_activity_execution_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__reset_activity_execution_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *
        temporal__api__workflowservice__v1__reset_activity_execution_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__reset_activity_execution_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse methods */
 void   temporal__api__workflowservice__v1__reset_activity_execution_response__init
                      (Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse         *message);
-size_t temporal__api__workflowservice__v1__reset_activity_execution_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse   *message);
-size_t temporal__api__workflowservice__v1__reset_activity_execution_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__reset_activity_execution_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse *
        temporal__api__workflowservice__v1__reset_activity_execution_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__reset_activity_execution_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetActivityExecutionResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest methods */
 void   temporal__api__workflowservice__v1__update_activity_execution_options_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest         *message);
-size_t temporal__api__workflowservice__v1__update_activity_execution_options_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest   *message);
-size_t temporal__api__workflowservice__v1__update_activity_execution_options_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_activity_execution_options_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *
        temporal__api__workflowservice__v1__update_activity_execution_options_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_activity_execution_options_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse methods */
 void   temporal__api__workflowservice__v1__update_activity_execution_options_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse         *message);
-size_t temporal__api__workflowservice__v1__update_activity_execution_options_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse   *message);
-size_t temporal__api__workflowservice__v1__update_activity_execution_options_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_activity_execution_options_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse *
        temporal__api__workflowservice__v1__update_activity_execution_options_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_activity_execution_options_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PauseActivityRequest methods */
 void   temporal__api__workflowservice__v1__pause_activity_request__init
                      (Temporal__Api__Workflowservice__V1__PauseActivityRequest         *message);
-size_t temporal__api__workflowservice__v1__pause_activity_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityRequest   *message);
-size_t temporal__api__workflowservice__v1__pause_activity_request__pack
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__pause_activity_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PauseActivityRequest *
        temporal__api__workflowservice__v1__pause_activity_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__pause_activity_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PauseActivityRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__PauseActivityResponse methods */
 void   temporal__api__workflowservice__v1__pause_activity_response__init
                      (Temporal__Api__Workflowservice__V1__PauseActivityResponse         *message);
-size_t temporal__api__workflowservice__v1__pause_activity_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityResponse   *message);
-size_t temporal__api__workflowservice__v1__pause_activity_response__pack
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__pause_activity_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__PauseActivityResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__PauseActivityResponse *
        temporal__api__workflowservice__v1__pause_activity_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__pause_activity_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__PauseActivityResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UnpauseActivityRequest methods */
 void   temporal__api__workflowservice__v1__unpause_activity_request__init
                      (Temporal__Api__Workflowservice__V1__UnpauseActivityRequest         *message);
-size_t temporal__api__workflowservice__v1__unpause_activity_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest   *message);
-size_t temporal__api__workflowservice__v1__unpause_activity_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__unpause_activity_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *
        temporal__api__workflowservice__v1__unpause_activity_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__unpause_activity_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UnpauseActivityResponse methods */
 void   temporal__api__workflowservice__v1__unpause_activity_response__init
                      (Temporal__Api__Workflowservice__V1__UnpauseActivityResponse         *message);
-size_t temporal__api__workflowservice__v1__unpause_activity_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityResponse   *message);
-size_t temporal__api__workflowservice__v1__unpause_activity_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__unpause_activity_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UnpauseActivityResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UnpauseActivityResponse *
        temporal__api__workflowservice__v1__unpause_activity_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__unpause_activity_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UnpauseActivityResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ResetActivityRequest methods */
 void   temporal__api__workflowservice__v1__reset_activity_request__init
                      (Temporal__Api__Workflowservice__V1__ResetActivityRequest         *message);
-size_t temporal__api__workflowservice__v1__reset_activity_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityRequest   *message);
-size_t temporal__api__workflowservice__v1__reset_activity_request__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__reset_activity_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ResetActivityRequest *
        temporal__api__workflowservice__v1__reset_activity_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__reset_activity_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetActivityRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ResetActivityResponse methods */
 void   temporal__api__workflowservice__v1__reset_activity_response__init
                      (Temporal__Api__Workflowservice__V1__ResetActivityResponse         *message);
-size_t temporal__api__workflowservice__v1__reset_activity_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityResponse   *message);
-size_t temporal__api__workflowservice__v1__reset_activity_response__pack
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__reset_activity_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__ResetActivityResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__ResetActivityResponse *
        temporal__api__workflowservice__v1__reset_activity_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__reset_activity_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__ResetActivityResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest methods */
 void   temporal__api__workflowservice__v1__update_activity_options_request__init
                      (Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest         *message);
-size_t temporal__api__workflowservice__v1__update_activity_options_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest   *message);
-size_t temporal__api__workflowservice__v1__update_activity_options_request__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_activity_options_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *
        temporal__api__workflowservice__v1__update_activity_options_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_activity_options_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse methods */
 void   temporal__api__workflowservice__v1__update_activity_options_response__init
                      (Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse         *message);
-size_t temporal__api__workflowservice__v1__update_activity_options_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse   *message);
-size_t temporal__api__workflowservice__v1__update_activity_options_response__pack
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__update_activity_options_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse *
        temporal__api__workflowservice__v1__update_activity_options_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__update_activity_options_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CountWorkersRequest methods */
 void   temporal__api__workflowservice__v1__count_workers_request__init
                      (Temporal__Api__Workflowservice__V1__CountWorkersRequest         *message);
-size_t temporal__api__workflowservice__v1__count_workers_request__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountWorkersRequest   *message);
-size_t temporal__api__workflowservice__v1__count_workers_request__pack
-                     (const Temporal__Api__Workflowservice__V1__CountWorkersRequest   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__count_workers_request__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountWorkersRequest   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CountWorkersRequest *
        temporal__api__workflowservice__v1__count_workers_request__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__count_workers_request__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountWorkersRequest *message,
-                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CountWorkersResponse methods */
 void   temporal__api__workflowservice__v1__count_workers_response__init
                      (Temporal__Api__Workflowservice__V1__CountWorkersResponse         *message);
-size_t temporal__api__workflowservice__v1__count_workers_response__get_packed_size
-                     (const Temporal__Api__Workflowservice__V1__CountWorkersResponse   *message);
-size_t temporal__api__workflowservice__v1__count_workers_response__pack
-                     (const Temporal__Api__Workflowservice__V1__CountWorkersResponse   *message,
-                      uint8_t             *out);
-size_t temporal__api__workflowservice__v1__count_workers_response__pack_to_buffer
-                     (const Temporal__Api__Workflowservice__V1__CountWorkersResponse   *message,
-                      ProtobufCBuffer     *buffer);
 Temporal__Api__Workflowservice__V1__CountWorkersResponse *
        temporal__api__workflowservice__v1__count_workers_response__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   temporal__api__workflowservice__v1__count_workers_response__free_unpacked
-                     (Temporal__Api__Workflowservice__V1__CountWorkersResponse *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Workflowservice__V1__GetSystemInfoRequest_Closure)

@@ -13,26 +13,6 @@ void   raftoral__test__numbers__init
   static const Raftoral__Test__Numbers init_value = RAFTORAL__TEST__NUMBERS__INIT;
   *message = init_value;
 }
-size_t raftoral__test__numbers__get_packed_size
-                     (const Raftoral__Test__Numbers *message)
-{
-  assert(message->base.descriptor == &raftoral__test__numbers__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__test__numbers__pack
-                     (const Raftoral__Test__Numbers *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__test__numbers__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__test__numbers__pack_to_buffer
-                     (const Raftoral__Test__Numbers *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__test__numbers__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Test__Numbers *
        raftoral__test__numbers__unpack
                      (ProtobufCAllocator  *allocator,
@@ -42,15 +22,6 @@ Raftoral__Test__Numbers *
   return (Raftoral__Test__Numbers *)
      protobuf_c_message_unpack (&raftoral__test__numbers__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__test__numbers__free_unpacked
-                     (Raftoral__Test__Numbers *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__test__numbers__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__test__everything__inner__init
                      (Raftoral__Test__Everything__Inner         *message)
@@ -94,26 +65,6 @@ void   raftoral__test__everything__init
   static const Raftoral__Test__Everything init_value = RAFTORAL__TEST__EVERYTHING__INIT;
   *message = init_value;
 }
-size_t raftoral__test__everything__get_packed_size
-                     (const Raftoral__Test__Everything *message)
-{
-  assert(message->base.descriptor == &raftoral__test__everything__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__test__everything__pack
-                     (const Raftoral__Test__Everything *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__test__everything__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__test__everything__pack_to_buffer
-                     (const Raftoral__Test__Everything *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__test__everything__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Test__Everything *
        raftoral__test__everything__unpack
                      (ProtobufCAllocator  *allocator,
@@ -123,15 +74,6 @@ Raftoral__Test__Everything *
   return (Raftoral__Test__Everything *)
      protobuf_c_message_unpack (&raftoral__test__everything__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__test__everything__free_unpacked
-                     (Raftoral__Test__Everything *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__test__everything__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__test__numbers__field_descriptors[26] =
 {

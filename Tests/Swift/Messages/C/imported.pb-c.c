@@ -13,26 +13,6 @@ void   raftoral__test__imported__init
   static const Raftoral__Test__Imported init_value = RAFTORAL__TEST__IMPORTED__INIT;
   *message = init_value;
 }
-size_t raftoral__test__imported__get_packed_size
-                     (const Raftoral__Test__Imported *message)
-{
-  assert(message->base.descriptor == &raftoral__test__imported__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__test__imported__pack
-                     (const Raftoral__Test__Imported *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__test__imported__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__test__imported__pack_to_buffer
-                     (const Raftoral__Test__Imported *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__test__imported__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
 Raftoral__Test__Imported *
        raftoral__test__imported__unpack
                      (ProtobufCAllocator  *allocator,
@@ -42,15 +22,6 @@ Raftoral__Test__Imported *
   return (Raftoral__Test__Imported *)
      protobuf_c_message_unpack (&raftoral__test__imported__descriptor,
                                 allocator, len, data);
-}
-void   raftoral__test__imported__free_unpacked
-                     (Raftoral__Test__Imported *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__test__imported__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor raftoral__test__imported__field_descriptors[1] =
 {

@@ -262,22 +262,11 @@ struct  Raftoral__Test__Everything
 /* Raftoral__Test__Numbers methods */
 void   raftoral__test__numbers__init
                      (Raftoral__Test__Numbers         *message);
-size_t raftoral__test__numbers__get_packed_size
-                     (const Raftoral__Test__Numbers   *message);
-size_t raftoral__test__numbers__pack
-                     (const Raftoral__Test__Numbers   *message,
-                      uint8_t             *out);
-size_t raftoral__test__numbers__pack_to_buffer
-                     (const Raftoral__Test__Numbers   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Test__Numbers *
        raftoral__test__numbers__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__test__numbers__free_unpacked
-                     (Raftoral__Test__Numbers *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Test__Everything__Inner methods */
 void   raftoral__test__everything__inner__init
                      (Raftoral__Test__Everything__Inner         *message);
@@ -299,22 +288,11 @@ void   raftoral__test__everything__colour_by_key_entry__init
 /* Raftoral__Test__Everything methods */
 void   raftoral__test__everything__init
                      (Raftoral__Test__Everything         *message);
-size_t raftoral__test__everything__get_packed_size
-                     (const Raftoral__Test__Everything   *message);
-size_t raftoral__test__everything__pack
-                     (const Raftoral__Test__Everything   *message,
-                      uint8_t             *out);
-size_t raftoral__test__everything__pack_to_buffer
-                     (const Raftoral__Test__Everything   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Test__Everything *
        raftoral__test__everything__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__test__everything__free_unpacked
-                     (Raftoral__Test__Everything *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Test__Numbers_Closure)

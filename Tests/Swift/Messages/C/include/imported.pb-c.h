@@ -42,22 +42,11 @@ struct  Raftoral__Test__Imported
 /* Raftoral__Test__Imported methods */
 void   raftoral__test__imported__init
                      (Raftoral__Test__Imported         *message);
-size_t raftoral__test__imported__get_packed_size
-                     (const Raftoral__Test__Imported   *message);
-size_t raftoral__test__imported__pack
-                     (const Raftoral__Test__Imported   *message,
-                      uint8_t             *out);
-size_t raftoral__test__imported__pack_to_buffer
-                     (const Raftoral__Test__Imported   *message,
-                      ProtobufCBuffer     *buffer);
 Raftoral__Test__Imported *
        raftoral__test__imported__unpack
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
-void   raftoral__test__imported__free_unpacked
-                     (Raftoral__Test__Imported *message,
-                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Test__Imported_Closure)

@@ -20,7 +20,7 @@ measure() { # MODULE ARGUMENT…
     make build PRODUCT="$product"
     python=$(scripts/venv.sh)
     mkdir -p .build
-    PROGRAMS=$built PYTHONPATH=$PWD/Benchmarks exec "$python" -m "$@" "${flags[@]}"
+    PROGRAMS=$built PYTHONPATH=$PWD/Benchmarks${PYTHONPATH:+:$PYTHONPATH} exec "$python" -m "$@" "${flags[@]}"
 }
 
 pip_install() { "$(scripts/venv.sh)" -m pip install --quiet --disable-pip-version-check "$@"; }
@@ -33,9 +33,11 @@ install_peers() {
 
 case ${1:-} in
     workflows) ## workflows, compared with Temporal's server and DBOS; ROWS="rates python", FORMER=PROGRAM
-        scripts/deps.sh valgrind
         install_peers
         measure throughput.workflows "${former[@]}" "${rows[@]}" ;;
+    instructions) ## a node's instructions for a step, a function and a workflow; fails at 2 % above the stored counts; ROWS="swift", FLAGS=--write
+        scripts/deps.sh valgrind
+        PYTHONPATH=$PWD/SDKs/Python measure instructions.count "${rows[@]}" ;;
     peers) ## each product with its own SDKs: Restate, DBOS, Temporal on PostgreSQL; ROWS="go python failover"
         install_peers
         measure throughput.compare "${rows[@]}" ;;

@@ -58,10 +58,6 @@ static void submitOn(Connection *connection, Call *call) {
   nghttp2_nv headers[] = {
     HEADER(":method", "POST"), HEADER(":scheme", "http"), HEADER(":path", call->path), HEADER(":authority", address),
     HEADER("content-type", "application/grpc"), HEADER("te", "trailers"), HEADER("grpc-timeout", call->timeout),
-#ifdef TOKEN
-    // nghttp2 sends the whole token with each call, in Huffman's code.
-    HEADER("authorization", "Bearer " TOKEN),
-#endif
   };
   nghttp2_data_provider body = {.source.ptr = call, .read_callback = readRequest};
   call->sentCount = call->response.count = 0;

@@ -19,10 +19,9 @@ AT_ONCE = 100
 ALLOW_OPEN = ("-L",)
 
 
-def build_load(folder: pathlib.Path, token: str = "") -> pathlib.Path:
-    program = folder / ("load-with-token" if token else "load")
-    bearer = [f'-DTOKEN="{token}"'] if token else []
-    run("cc", "-O2", "-o", program, ROOT / "Benchmarks/harness/load.c", *bearer, "-lnghttp2")
+def build_load(folder: pathlib.Path) -> pathlib.Path:
+    program = folder / "load"
+    run("cc", "-O2", "-o", program, ROOT / "Benchmarks/harness/load.c", "-lnghttp2")
     return program
 
 

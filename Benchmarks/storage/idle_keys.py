@@ -5,9 +5,9 @@ import pathlib
 import sys
 import time
 
-from harness.measure import PROGRAMS, field, isolate, print_circumstances, resident_kibibytes, table, wait_until
+from harness.measure import PROGRAMS, cpu_seconds, field, isolate, print_circumstances, resident_kibibytes, table, wait_until
 from harness.nodes import PATIENCE, Failed, Grown, Node, build_grow, require_disk
-from throughput.workflows import number, run_rows, wait_for_batch
+from throughput.workflows import number, run_rows
 
 KEY_COUNT = 1_000_000
 STATE_BYTE_COUNT = 100
@@ -17,6 +17,20 @@ KEY_BYTE_COUNT_MAX = 2000
 # With fewer keys, the free pages that the store keeps in reserve outweigh them.
 JUDGED_KEY_COUNT_MIN = 200_000
 SAMPLE_COUNT = 200
+# Within this time the state store begins to write what has changed.
+BATCH_SECONDS = 4
+
+
+def wait_for_batch(node: Node) -> None:
+    """Until the state store has all changes, which shows in a node that is nearly idle."""
+
+    def is_idle() -> bool:
+        before = cpu_seconds(node.process.pid)
+        time.sleep(0.5)
+        return cpu_seconds(node.process.pid) - before < 0.1
+
+    time.sleep(BATCH_SECONDS - 0.5)
+    wait_until("the node is idle", is_idle)
 
 
 def check_states(node: Node, count: int) -> None:

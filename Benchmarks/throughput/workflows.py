@@ -6,7 +6,6 @@ from __future__ import annotations
 
 import argparse
 import pathlib
-import re
 import statistics
 import sys
 import tempfile
@@ -16,16 +15,14 @@ from contextlib import AbstractContextManager, ExitStack
 from functools import cached_property, partial
 
 from harness.effort import EFFORT, parse_with_effort
-from harness.measure import PROGRAMS, ROOT, add_rows, cpu_seconds, isolate, print_circumstances, table, wait_until
+from harness.measure import PROGRAMS, ROOT, add_rows, isolate, print_circumstances, table, wait_until
 from harness.nodes import SMALL, Failed, Grown, Node, build_grow, run
-from harness.temporal_load import ALLOW_OPEN, AT_ONCE, build_load, load, make_jwt
+from harness.temporal_load import ALLOW_OPEN, AT_ONCE, build_load, load
 
 from throughput.sdk_workers import measure_worker, python_worker
 from throughput.workflow_servers import NotInstalled, Running, development_server, postgresql, raftoral
 
 STEP_COUNT, STEPS_AT_ONCE = 20, 64
-# Within this time the state store begins to write what has changed.
-BATCH_SECONDS = 4
 OURS, FORMER, DEVELOPMENT, DBOS = "Raftoral", "former", "development server", "DBOS on PostgreSQL"
 CAVEAT = "Temporal's development server has one shard and SQLite in memory. It is not a production Temporal."
 TIMES = {"p50": "p50 ms", "p99": "p99 ms", "cpu": "server CPU ms each"}
@@ -74,18 +71,6 @@ def report(rounds: dict[str, list[Figures]], columns: dict[str, str], *peers: st
     table(["system", columns[first], "range", *list(columns.values())[1:], *ratio_titles], rows)
 
 
-def wait_for_batch(node: Node) -> None:
-    """Until the state store has all changes, which shows in a node that is nearly idle."""
-
-    def is_idle() -> bool:
-        before = cpu_seconds(node.process.pid)
-        time.sleep(0.5)
-        return cpu_seconds(node.process.pid) - before < 0.1
-
-    time.sleep(BATCH_SECONDS - 0.5)
-    wait_until("the node is idle", is_idle)
-
-
 class Workflows:
     def __init__(self, folder: pathlib.Path, former: pathlib.Path | None) -> None:
         self.folder = folder
@@ -124,43 +109,6 @@ class Workflows:
 
         print("Workflows with one activity, one at a time. Percentiles have a resolution of 0.1 ms.")
         report(alternate(self.clusters(1), measure), {**TIMES, "mean": "mean ms"})
-
-    def instructions(self) -> None:
-        """Without the former program: release 0.2.0 writes no batch in so short a time, so its count would lack that work."""
-        self.count_instructions(OURS, self.load)
-
-    def jwt(self) -> None:
-        """The row `instructions` with a JWT on every call."""
-        keys = self.folder / "keys.json"
-        token = make_jwt(keys)
-        flags = ["--jwks-file", str(keys), "--oidc-issuer", "bench", "--oidc-audience", "bench"]
-        self.count_instructions(f"{OURS}, JWT of {len(token):,} bytes", build_load(self.folder, token), *flags)
-
-    def count_instructions(self, name: str, generator: pathlib.Path, *flags: str) -> None:
-        print(f"Instructions of all threads of one node for a workflow with one activity, {AT_ONCE} at once.")
-        bare, counts = self.folder / "bare", self.folder / "callgrind"
-        # Debian's valgrind cannot read this compiler's debug information.
-        run("strip", "--strip-debug", "-o", bare, self.programs[OURS])
-        valgrind = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={counts}"]
-        with Node(bare, self.folder / "node", "--bootstrap", *flags, under=valgrind) as node:
-
-            def drive(seconds: float) -> float:
-                ended = load(generator, node.address, [node.process.pid], seconds, 0)["count"]
-                wait_for_batch(node)
-                # Each end within the time has started another workflow.
-                return AT_ONCE + ended
-
-            drive(5)
-            batches = node.metric("raftoral_state_batches_total")
-            run("callgrind_control", "--zero", node.process.pid)
-            started = drive(max(5, 2 * EFFORT.seconds))
-            run("callgrind_control", "--dump", node.process.pid)
-            batches = node.metric("raftoral_state_batches_total") - batches
-        assert batches, "the state store has written no batch, so the count lacks that work"
-        total = re.search(r"^totals: (\d+)", counts.with_suffix(".1").read_text(), re.MULTILINE)
-        assert total, "callgrind did not say how many instructions it counted"
-        cells = [f"{value:,.0f}" for value in (int(total[1]) / started, started, batches)]
-        table(["system", "instructions each", "workflows", "batches of the state store"], [[name, *cells]])
 
     def python(self) -> None:
         def measure(name: str, running: Running) -> Figures:
@@ -225,8 +173,7 @@ class Workflows:
 ROWS = {
     row.__name__: row
     for row in (
-        Workflows.rates, Workflows.latency, Workflows.instructions, Workflows.python, Workflows.steps, Workflows.waking,
-        Workflows.failover, Workflows.jwt,
+        Workflows.rates, Workflows.latency, Workflows.python, Workflows.steps, Workflows.waking, Workflows.failover,
     )
 }  # fmt: skip
 

@@ -1,0 +1,1 @@
+"""The instructions that a node executes for each operation."""

@@ -4,33 +4,21 @@ NODES ?= 3
 GROUPS ?= 1
 PORT ?= 5001
 COUNT ?= 100
-CONFIGURATION ?= release
 PRODUCT = raftoral
+# BUILD=NAME gives a target another build than its own. scripts/swift-build.sh describes the three.
+BUILD = release
+cluster failover test quick reference: BUILD = quick
+test-all simulate: BUILD = checked
 # PROGRAMS=FOLDER runs the programs that are built there, and builds none.
 PROGRAMS ?=
-BUILT = $(or $(PROGRAMS),.build/$(CONFIGURATION))
-
-# Without the checks of exclusive access, which take a tenth of a node's time and a fifth of the simulator's. The tests' builds
-# have them.
-UNCHECKED = -Xswiftc -enforce-exclusivity=unchecked
-# Debug information takes 15 % of the build. Backtraces and profiles name functions without it; DEBUG_INFO=dwarf adds lines.
-DEBUG_INFO ?= none
-# With the Swift runtime within, a node takes less memory and starts sooner.
-# jemalloc saves 5 % of a workflow's instructions, for 2 MiB more in an idle node. mimalloc is about as fast, but Debian has no archive
-# of it. Package.swift names no allocator: a program that embeds a node chooses its own, and the sanitizers need theirs.
-RELEASE = --static-swift-stdlib -debug-info-format $(DEBUG_INFO) $(UNCHECKED) --jemalloc
-SWIFT_BUILD = scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))
-# Only the simulator needs the hooks of injected bugs.
-PROGRAM_BUILD = $(SWIFT_BUILD) $(if $(filter raftoral-sim debug,$(PRODUCT) $(CONFIGURATION)),,-Xswiftc -DWITHOUT_INJECTED_BUGS)
-# Whole seeds are code of all modules at once: what one module inlines from another counts. DEBUG keeps the coverage marks.
-SIMULATOR_BUILD = RAFTORAL_SIMULATE=1 $(SWIFT_BUILD) --scratch-path .build/simulator -Xswiftc -DDEBUG \
-	$(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)
-SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
+BUILT = $(or $(PROGRAMS),.build/$(BUILD))
+SWIFT_BUILD = scripts/swift-build.sh $(or $(filter quick checked release,$(BUILD)),$(error BUILD is quick, checked or release))
+SIMULATOR = $(BUILT)/raftoral-sim
 SWIFT_SOURCES = Sources Tests Examples Benchmarks/EchoServer Benchmarks/RaftBench Package.swift
 
 MAKEFLAGS += --no-print-directory
-.PHONY: help deps build cluster failover cluster-stop certs dist packages clean test quick check release-check simulate stress \
-	sanitize fuzz versions bench format proto public-api reference
+.PHONY: help deps build cluster failover cluster-stop certs dist packages clean test test-all quick check release-check simulate \
+	stress sanitize fuzz versions bench format proto public-api reference
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 16
@@ -40,16 +28,18 @@ help: ## this list
 deps: ## install the Debian packages that are missing; on other systems, list what to install
 	@scripts/deps.sh
 
-build: deps ## build the raftoral program (release)
-	@$(if $(PROGRAMS),,$(PROGRAM_BUILD) --product $(PRODUCT))
+build: deps ## build the raftoral program for release, in .build/release
+	@$(if $(PROGRAMS),,$(SWIFT_BUILD) --product $(PRODUCT))
 
-# The packages of the example worker are installed with the processor time that the build leaves.
+# The packages of the examples are installed with the processor time that the build leaves.
 cluster: deps ## run NODES local nodes for each of GROUPS groups, workflows on them, and show their status
 	@PIP_RETRIES=0 PIP_TIMEOUT=5 nice -n 19 scripts/venv.sh Examples >/dev/null 2>&1 &
-	@$(MAKE) build
+	@$(MAKE) build BUILD=$(BUILD)
+	@$(if $(filter .build/quick,$(BUILT)),echo "This build is unoptimized and slow. 'make build' builds a release; 'make cluster BUILD=release' runs one.")
 	@RAFTORAL=$(or $(RAFTORAL),$(BUILT)/raftoral) scripts/cluster.sh start $(NODES) $(PORT) $(GROUPS)
 
-failover: build ## kill the leader of the local cluster in the middle of a workflow
+failover: ## kill the leader of the local cluster in the middle of a workflow
+	@$(MAKE) build BUILD=$(BUILD)
 	@RAFTORAL=$(or $(RAFTORAL),$(BUILT)/raftoral) scripts/cluster.sh failover
 
 cluster-stop: ## stop the local cluster and delete its data
@@ -59,7 +49,7 @@ certs: ## create a CA and certificates in .certs, to try TLS
 	@scripts/certs.sh
 
 dist: deps ## build one program file that needs only the C and C++ runtime libraries
-	@scripts/packaging/dist.sh $(PROGRAM_BUILD) --product raftoral
+	@scripts/packaging/dist.sh scripts/swift-build.sh release --product raftoral
 
 packages: $(if $(PROGRAMS),,dist) ## build a Debian package and the packages of the SDKs, in .build/packages or OUT
 	@scripts/deps.sh dpkg-dev binutils
@@ -70,8 +60,11 @@ clean: ## delete all that was built
 
 # Test and measure
 
-test: deps ## all tests that must pass before a commit; PARTS="xctest python" runs some
-	@scripts/test.sh $(PARTS)
+test: deps ## test each module, each SDK, and a cluster under kills; PARTS="xctest python" runs some
+	@scripts/test.sh first $(BUILD) $(PARTS)
+
+test-all: deps ## all that must pass before a commit: make test, make check and the other tests, optimized; PARTS as above
+	@$(if $(filter test,$(MAKECMDGOALS)),,scripts/test.sh first $(BUILD) $(PARTS) &&) scripts/test.sh rest $(BUILD) $(PARTS)
 
 quick: deps ## build and test one module: MODULE=Engine, and FILTER=PATTERN for some of its tests
 	@scripts/testing/quick.sh '$(MODULE)' '$(value FILTER)'
@@ -96,7 +89,7 @@ SIMULATE_speed = --speed $(if $(SECONDS),--seconds $(SECONDS))
 SIMULATE_calls = --seed 1 --count $(COUNT) --no-audited && $(SIMULATOR) --seed 1 --count $(COUNT) --audited
 SIMULATE_scale = --scale --no-shards && $(SIMULATOR) --scale
 simulate: deps ## simulate clusters with faults: COUNT seeds from SEED (default: random); or MEASURE=speed, calls or scale
-	@$(if $(PROGRAMS),,$(SIMULATOR_BUILD) --product raftoral-sim)
+	@$(if $(PROGRAMS),,$(SWIFT_BUILD) --product raftoral-sim)
 	@$(SIMULATOR) $(or $(SIMULATE_$(MEASURE)),$(error MEASURE is speed, calls or scale))
 
 stress: deps ## one long test of real nodes under faults or load: NAME=kills; without NAME, the list
@@ -128,5 +121,5 @@ public-api: ## write the lists of public declarations of Swift and the SDKs, doc
 	@scripts/packaging/build-typescript.sh && python3 -B scripts/checks/check_sdk_api.py --write
 
 reference: deps ## the reference of the Swift API, as web pages in .build/reference
-	@$(if $(PROGRAMS),,scripts/swift-build.sh --target Raftoral)
-	@scripts/generators/reference.sh $(or $(PROGRAMS),.build/debug) .build/reference
+	@$(if $(PROGRAMS),,$(SWIFT_BUILD) --target Raftoral)
+	@scripts/generators/reference.sh $(BUILT) .build/reference

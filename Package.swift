@@ -37,9 +37,8 @@ let imports: KeyValuePairs = [
     "4-Services/RemoteRuntime": "Transport CoreMessages ClusterClient Model Runtime Synchronization",
     "4-Services/Workflows":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Glibc",
-    "4-Services/InnerLoops": "Storage Protobuf TemporalMessages EngineMessages ProtoJSON Engine",
     "4-Services/Features":
-        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ClusterViews ProtoJSON Model Engine Router Cluster Archive Workflows InnerLoops",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ClusterViews ProtoJSON Model Engine Router Cluster Archive Workflows",
     "4-Services/Migrations":
         "Raft Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows",
     "4-Services/Node":
@@ -286,43 +285,16 @@ if let module = Context.environment["RAFTORAL_QUICK"] {
     }
 }
 
-// A release build optimizes a module as far as the profiles of workflows, steps and imports justify. `-Osize` compiles in three
-// quarters of the time of `-O`, and `-Onone` in a third. The loops of Features stand in InnerLoops.
-let small = [
-    "Storage", "Reactor", "Messages", "OperatorMessages", "Access", "ObjectStores", "ClusterClient", "Router",
-    "Archive", "Web", "Audit", "InnerLoops", "Migrations", "Node", "Raftoral", "Transfer", "CoreMessages",
-    "Credentials",
-    "ClusterViews", "Client", "Worker",
-]
-let unoptimized = ["Features", "Arguments", "ClientCommands", "CommandLine"]
+// The checked build of scripts/swift-build.sh. A flag on the command line would also reach the targets that stay unoptimized.
+let isChecked = Context.environment["RAFTORAL_CHECKED"] != nil
 
-// `make test` only: a release build with assertions. The simulator and the nodes of the tests would be too slow in a debug build.
-let isForTests = Context.environment["RAFTORAL_OPTIMIZE"] != nil
-// The simulator spends most of its time in these.
-let fastestInTests = ["Base", "Raft", "Storage", "Transport", "Protobuf"]
-let unoptimizedInTests = [
-    "OperatorMessages", "Transfer", "ClusterClient", "Web", "Audit", "InnerLoops", "Migrations", "Auditor", "Simulator",
-    "SimulatorCommand", "Archive", "ObjectStores", "Access", "Credentials", "ClusterViews",
-]
-// `make simulate` only.
-let isForSeeds = Context.environment["RAFTORAL_SIMULATE"] != nil
-
-func optimization(_ path: String) -> String {
-    let module = moduleName(path)
-    // Swift 6.3.1 crashes when it optimizes the simulator's async functions, and seeds spend little time there.
-    if isForSeeds { return module == "Simulator" ? "-Onone" : "-O" }
-    if unoptimized.contains(module) { return "-Onone" }
-    guard isForTests else { return small.contains(module) ? "-Osize" : "-O" }
-    if !path.hasPrefix("Sources/") || unoptimizedInTests.contains(module) { return "-Onone" }
-    return fastestInTests.contains(module) ? "-O" : "-Osize"
-}
-
+// All modules of the product have one level of optimization: `-O` in a release, and `-Osize`, which compiles sooner, in the checked
+// build. Tests and examples would take longer to optimize than to run, and Swift 6.3.1 crashes when it optimizes the simulator.
 for target in package.targets {
-    target.swiftSettings? += [.unsafeFlags([optimization(target.path ?? "")], .when(configuration: .release))]
-    guard isForTests else { continue }
-    target.swiftSettings? += [
-        .define("DEBUG"), .unsafeFlags(["-assert-config", "Debug", "-enable-testing", "-disable-cmo"]),
-    ]
+    let isSimulator = ["RaftoralSimulator", "RaftoralDrills"].contains(target.name)
+    guard isChecked || isSimulator else { continue }
+    let isProduct = target.path?.hasPrefix("Sources/") == true && !isSimulator
+    target.swiftSettings? += [.unsafeFlags([isProduct ? "-Osize" : "-Onone"], .when(configuration: .release))]
 }
 
 // `make fuzz` only: libFuzzer brings its own `main`, so that nothing else can be built with it.

@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 root=${RAFTORAL_CLUSTER:-.cluster}
-raftoral=${RAFTORAL:-.build/release/raftoral}
+raftoral=${RAFTORAL:-.build/quick/raftoral}
 
 say() { printf '%s\n' "$*"; }
 fail() { printf 'cluster: %s\n' "$*" >&2; exit 1; }
@@ -72,23 +72,56 @@ leader_address() {
     fail "no leader within 120 s"
 }
 
-# An ordinary Temporal worker and a client of it. Python's packages are installed the first time.
-run_temporal_example() { # ADDRESS
-    local python worker code=0 log=$root/worker.log
-    if ! python=$(PIP_RETRIES=0 PIP_TIMEOUT=5 scripts/venv.sh Examples 2>/dev/null); then
-        say "Examples/Python is skipped: 'scripts/venv.sh' cannot install its packages"
-        return
-    fi
-    say "▶ running a Temporal worker and an order on it (Examples/Python)"
-    # Another server may be configured. Without stored bytecode the SDK loads each workflow slowly.
-    unset "${!TEMPORAL_@}" PYTHONDONTWRITEBYTECODE
-    export TEMPORAL_CONFIG_FILE=/dev/null TEMPORAL_ADDRESS=$1 PAYMENTS=$root/payments.sqlite
-    "$python" Examples/Python/worker.py >"$log" 2>&1 &
+# The function of the README. Its worker is killed while the function sleeps, and a second one finishes the run.
+run_function_example() { # PYTHON ADDRESS
+    local worker log=$root/order.log charges
+    local order=(env "RAFTORAL_ADDRESS=$2" PYTHONPATH=SDKs/Python "$1" Examples/Functions/order.py)
+    say "▶ running the function buy of Examples/Functions/order.py"
+    "${order[@]}" >"$log" 2>&1 &
     worker=$!
-    timeout 120 "$python" Examples/Python/starter.py || code=$?
+    disown
+    SECONDS=0
+    until [[ $("$raftoral" workflow history order-7 --address "$2" --output json 2>/dev/null) == *TIMER_STARTED* ]]; do
+        is_alive "$worker" && ((SECONDS < 120)) && sleep 0.1 && continue
+        kill -9 "$worker" 2>/dev/null || true
+        cat "$log" >&2
+        fail "the function did not reach its sleep; the output of its worker is above"
+    done
+    cat "$log"
+    say "✗ kill -9 of its worker (pid $worker), while the function sleeps"
+    kill -9 "$worker" || true
+    say "▶ starting the worker again"
+    timeout 120 "${order[@]}" 2>&1 | tee -a "$log" || fail "the second worker did not finish the function; its output is above"
+    charges=$(grep -c '^charged for' "$log" || true)
+    ((charges == 1)) || fail "the function has charged $charges times, not once: see $log"
+    say "✓ the order has shipped, with 1 charge"
+}
+
+# An ordinary Temporal worker and a client of it.
+run_temporal_example() { # PYTHON ADDRESS
+    local worker code=0 log=$root/worker.log
+    say "▶ running a Temporal worker and an order on it (Examples/Python)"
+    export TEMPORAL_CONFIG_FILE=/dev/null TEMPORAL_ADDRESS=$2 PAYMENTS=$root/payments.sqlite
+    "$1" Examples/Python/worker.py >"$log" 2>&1 &
+    worker=$!
+    timeout 120 "$1" Examples/Python/starter.py || code=$?
     kill "$worker" || true
     wait "$worker" || true
     ((code == 0)) || { cat "$log" >&2; fail "the order did not end"; }
+}
+
+# Python's packages are installed the first time.
+run_python_examples() { # ADDRESS
+    local python
+    if ! python=$(PIP_RETRIES=0 PIP_TIMEOUT=5 scripts/venv.sh Examples 2>/dev/null); then
+        say "The examples in Python are skipped: 'scripts/venv.sh Examples' cannot install their packages"
+        return
+    fi
+    # Another server may be configured. Without stored bytecode Temporal's SDK loads each workflow slowly.
+    unset "${!TEMPORAL_@}" "${!RAFTORAL_@}" PYTHONDONTWRITEBYTECODE
+    run_temporal_example "$python" "$1"
+    say ""
+    run_function_example "$python" "$1"
 }
 
 # Further spare nodes become a group with one namespace.
@@ -110,7 +143,7 @@ add_group() { # GROUP COUNT FIRST_PORT
 start() {
     local count=${1:-3} first=${2:-5001} group_count=${3:-1} group port
     [[ $group_count =~ ^[1-9][0-9]?$ ]] || fail "GROUPS is '$group_count': give the number of groups, such as 2"
-    [ -x "$raftoral" ] || fail "$raftoral is missing: run 'make build'"
+    [ -x "$raftoral" ] || fail "$raftoral is missing: run 'make cluster'"
     if [ -f "$root/ports" ]; then
         for port in $(ports); do is_running "$port" && fail "a cluster runs already: 'make cluster-stop' ends it"; done
         rm -rf "$root"
@@ -136,7 +169,7 @@ start() {
     "$raftoral" workflow start --type fibonacci --input '{"n":30,"stepDelayMilliseconds":10}' --wait \
         --address "$(address "$(tail -n 1 "$root/ports")")"
     say ""
-    run_temporal_example "$(address "$(tail -n 1 "$root/ports")")"
+    run_python_examples "$(address "$(tail -n 1 "$root/ports")")"
     say ""
     "$raftoral" cluster status --address "$(address "$first")"
     say ""

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Everything that `make test` does by samples only. Without arguments all but the churn, else some of:
+# Everything that `make test-all` does by samples only. Without arguments all but the churn, else some of:
 #   operations  each operation of a disk failing, four ways, under a whole node
 #   bytes       each byte of a state store flipped, and under a whole node each byte of its directory: an hour on 2 cores
 #   log         long random histories of the log alone
@@ -49,9 +49,8 @@ done
 jobs=$(nproc)
 bin=${PROGRAMS:-}
 if [ -z "$bin" ]; then
-    optimized=(-c release -Xswiftc -enable-testing --scratch-path .build/crash)
-    scripts/swift-build.sh --build-tests "${optimized[@]}" -j "$jobs"
-    bin=$PWD/.build/crash/release
+    scripts/swift-build.sh checked --build-tests
+    bin=$PWD/.build/checked
 fi
 
 for part in "${parts[@]}"; do

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What takes too long for `make test` and has to hold before a release: hours with all parts. Arguments: some of the parts.
+# What takes too long for `make test-all` and has to hold before a release: hours with all parts. Arguments: some of the parts.
 # What each prints stands in .build/release-check/PART.log. A part runs what it can, and the table names what it could not.
 #   PREVIOUS=FILE       the built program of the previous release, for `versions`
 #   OLDER=FILE          the same of release 0.5.0
@@ -202,17 +202,20 @@ benchmarks() {
         make bench NAME=archive SCALE=0.01 && make bench NAME=disasters &&
         make bench NAME=features SDK=0.6.0 FLAGS="$brief" && make bench NAME=map
 }
+instructions() { make bench NAME=instructions; }
 copies() { make bench NAME=copies && make bench NAME=large-calls; }
 tenants() { make bench NAME=tenants; }
 exports() { make bench NAME=import && make bench NAME=cutover; }
 soak() { make bench NAME=soak; }
-# In all parts, tests run the further seeds and variants that `make test` leaves out.
+# In all parts, tests run the further seeds and variants that `make test-all` leaves out.
 export RAFTORAL_VARIANTS=all
-variants() { PYTEST_ADDOPTS+=" -m variant" scripts/test.sh xctest python simulator; }
+variants() { PYTEST_ADDOPTS+=" -m variant" make test-all PARTS="xctest python simulator"; }
+# CI runs these tests on the checked build only.
+quick() { RAFTORAL_VARIANTS='' make test; }
 
-all=(variants dist packages cluster versions migration adapters light tutorials simulate fuzz models kills churn cold equal temporal moving
+all=(quick variants dist packages cluster versions migration adapters light tutorials simulate fuzz models kills churn cold equal temporal moving
     everything promotion splits failover image compose guide systemd kubernetes ui seaweedfs jwt login cutover bounds repairs address thread
-    benchmarks copies tenants exports functions objects workers runtimes agents soak)
+    benchmarks instructions copies tenants exports functions objects workers runtimes agents soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

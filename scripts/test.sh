@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Runs `make check` and every test: XCTest, the Raft traces, the Python tests against the built program, the
-# simulator. Arguments: some of these parts.
-# Each runner's own closing lines go to the terminal; a table of the parts follows. Fails if any part fails.
+# Runs one tier of the tests. Each runner's own closing lines go to the terminal; a table of the parts follows. Fails if any part fails.
+#   test.sh TIER BUILD [PART…]
+#   TIER     `first` is what `make test` runs, and `rest` what `make test-all` adds. scripts/testing/first-tier.sh divides them
+#   BUILD    quick or checked: scripts/swift-build.sh
 #
 # Tests with real clocks run in the foreground, one part after the other. The Python tests mostly wait, so they begin as soon as
 # the programs are built. What only computes runs in the background with a low priority, and takes the processor time that they
@@ -11,49 +12,58 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
+tier=${1:-} build=${2:-}
+[[ $tier == @(first|rest) ]] || { echo "test: run 'make test' or 'make test-all'" >&2; exit 64; }
+[[ $build == @(quick|checked) ]] || { echo "test: the tests need assertions, so BUILD is quick or checked, not '$build'" >&2; exit 64; }
 all=(check xctest conformance python simulator)
-parts=("$@")
-(($#)) || parts=("${all[@]}")
+parts=("${@:3}")
+((${#parts[@]})) || parts=("${all[@]}")
 for name in "${parts[@]}"; do
     [[ " ${all[*]} " == *" $name "* ]] || { echo "test: there is no part '$name'. The parts are: ${all[*]}" >&2; exit 64; }
 done
+
+. scripts/testing/first-tier.sh
+if [ "$tier" = first ]; then
+    other_parts='check|simulator' classes="^(?=$first_classes)" python_files=("${first_python_files[@]/#/Tests/Python/}")
+else
+    other_parts=conformance classes="^(?!$first_classes)" python_files=(Tests/Python "${first_python_files[@]/#/--ignore=Tests/Python/}")
+fi
+mapfile -t parts < <(printf '%s\n' "${parts[@]}" | grep -vxE "$other_parts")
+((${#parts[@]})) || { echo "test: the parts '${*:3}' have no tests in the tier '$tier'. 'make test-all' runs both tiers"; exit; }
 wanted() { [[ " ${parts[*]} " =~ \ ($1)\  ]]; }
 
 . scripts/testing/parts.sh
 # Variables of the `make` that runs this are not for those that it runs.
-unset MAKEFLAGS MAKEOVERRIDES MFLAGS PARTS
+unset MAKEFLAGS MAKEOVERRIDES MFLAGS PARTS BUILD
 cores=$(nproc)
-part_logs=.build/test-logs
+part_logs=.build/test-logs/$tier
 rm -rf "$part_logs"
 mkdir -p "$part_logs"
 
-# Optimized libraries take longer to build, and the tests repay that several times. Assertions and overflow checks stay on.
-# The build has its own folder, so that it and `swift build` do not undo each other.
-swift_options=(-c release --scratch-path .build/test -debug-info-format "${DEBUG_INFO:-none}")
-bin=$PWD/.build/test/release
+bin=$PWD/.build/$build
 # The simulator makes many short-lived objects, for which the C library's allocator is slow.
 allocator=libjemalloc.so.2
 
-# The tests need: machines in network namespaces, with links that can be cut; the official client of Go; a browser; packages;
+# The further tests need: machines in network namespaces, with links that can be cut; the official client of Go; a browser; packages;
 # a database.
-packages() {
-    scripts/deps.sh shellcheck iproute2 nftables golang-go golang-google-grpc-dev chromium eslint node-typescript \
-        esbuild dpkg-dev nginx haproxy nghttp2-server zsh fish postgresql &&
-        scripts/venv.sh >/dev/null && scripts/testing/promtool.sh >/dev/null
+further_packages() {
+    scripts/deps.sh shellcheck iproute2 nftables golang-go golang-google-grpc-dev chromium eslint esbuild dpkg-dev nginx haproxy \
+        nghttp2-server zsh fish postgresql && scripts/testing/promtool.sh >/dev/null
 }
+packages() { scripts/deps.sh node-typescript && scripts/venv.sh >/dev/null && { [ "$tier" = first ] || further_packages; }; }
 
 # Otherwise each process of pytest, and each worker that a test starts, compiles the same modules again. The tests report mistakes.
 bytecode() {
     nice -n 19 .venv/bin/python -m compileall -qq -x '/test_[^/]*$' Tests/Python SDKs/Python/raftoral
-    nice -n 19 env -u PYTHONDONTWRITEBYTECODE .venv/bin/python -m pytest Tests/Python --collect-only >/dev/null
+    nice -n 19 env -u PYTHONDONTWRITEBYTECODE .venv/bin/python -m pytest "${python_files[@]}" --collect-only >/dev/null
     return 0
 }
 
 prepare() { packages && scripts/packaging/build-typescript.sh && { ! wanted python || bytecode; }; }
 check() { nice -n 19 make check; }
 
-build() { RAFTORAL_OPTIMIZE=1 scripts/swift-build.sh "${swift_options[@]}" -j "$cores"; }
-build_tests() { RAFTORAL_OPTIMIZE=1 nice -n 19 scripts/swift-build.sh --build-tests "${swift_options[@]}" -j "$cores"; }
+build() { scripts/swift-build.sh "$build" -j "$cores"; }
+build_tests() { nice -n 19 scripts/swift-build.sh "$build" --build-tests -j "$cores"; }
 
 test_program=$bin/raftoralPackageTests.xctest
 run_classes=(python3 -B scripts/testing/xctest.py "$test_program" "$part_logs/xctest" --jobs "${TEST_JOBS:-$cores}")
@@ -66,14 +76,14 @@ xctest() {
         [ -d "$bin/${module}Tests.build" ] ||
             { echo "test: Tests/Swift/${module}Tests was not built: add it to Package.swift" >&2; code=1; }
     done
-    "${run_classes[@]}" --filter '^(?!SimulatorTests\.)' | tee "$part_logs/xctest.log" || code=1
-    "$test_program" --testing-library swift-testing || code=1
+    "${run_classes[@]}" --filter "$classes(?!SimulatorTests\\.)" | tee "$part_logs/xctest.log" || code=1
+    [ "$tier" = rest ] || "$test_program" --testing-library swift-testing || code=1
     return "$code"
 }
 
 # These classes have virtual clocks, so they can wait for a core.
 simulated_xctest() {
-    build_tests && nice -n 19 "${run_classes[@]}" --filter '^SimulatorTests\.' --simulator-allocator "$allocator"
+    build_tests && nice -n 19 "${run_classes[@]}" --filter "${classes}SimulatorTests\\." --simulator-allocator "$allocator"
 }
 
 conformance() { scripts/testing/conformance.sh "$bin/raft-conformance"; }
@@ -82,7 +92,7 @@ conformance() { scripts/testing/conformance.sh "$bin/raft-conformance"; }
 python_tests() {
     local python
     python=$(scripts/venv.sh) || return 1
-    RAFTORAL="$bin/raftoral" "$python" -m pytest Tests/Python -q --durations 10 \
+    RAFTORAL="$bin/raftoral" "$python" -m pytest "${python_files[@]}" -q --durations 10 --junit-xml "$part_logs/python.xml" \
         -n "${TEST_JOBS:-$((4 * cores))}" --dist loadfile --no-loadscope-reorder --max-worker-restart 0 |
         tee "$part_logs/python.log"
 }
@@ -119,7 +129,9 @@ stop_after_failure
 echo
 ! wanted xctest || awk '$1 == "Executed" { last[FILENAME] = $2 } END { for (file in last) sum += last[file]; print "XCTest: " sum " tests in both parts" }' \
     "$part_logs"/xctest{,-virtual}.log
-if [ "${RAFTORAL_VARIANTS:-}" != all ]; then
+if [ "$tier" = first ]; then
+    echo "These were the first tests. 'make test-all' adds the static checks and the other tests, on an optimized build."
+elif [ "${RAFTORAL_VARIANTS:-}" != all ]; then
     echo "skipped: further seeds and variants: make release-check PARTS=variants runs them"
     echo "skipped: the adapters' own tests (Tests/Swift/Adapters), which need Swift packages: make release-check PARTS=adapters runs them"
 fi

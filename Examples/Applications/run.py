@@ -54,8 +54,8 @@ def in_clone(path: str) -> Path:
 def server_program() -> Path:
     if found := shutil.which(os.environ.get("RAFTORAL", "raftoral")):
         return Path(found).resolve()
-    subprocess.run(["make", "build"], cwd=in_clone("Makefile").parent, check=True)
-    return CLONE / ".build/release/raftoral"
+    subprocess.run(["make", "build", "BUILD=quick"], cwd=in_clone("Makefile").parent, check=True)
+    return CLONE / ".build/quick/raftoral"
 
 
 @contextlib.contextmanager

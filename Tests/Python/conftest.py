@@ -36,7 +36,7 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "long: the test, or its whole file, takes half a minute or more, so the file starts early")
     config.addinivalue_line("markers", "variant: a further case of a kind of check; runs only with RAFTORAL_VARIANTS=all")
     config.addinivalue_line("markers", "not_for(*languages, reason): a conformance case that has no meaning in these languages")
-    os.environ.setdefault("RAFTORAL", str(REPOSITORY / ".build/debug/raftoral"))
+    os.environ.setdefault("RAFTORAL", str(REPOSITORY / ".build/quick/raftoral"))
     # The developer's own would send the program and the SDKs to another server.
     for name in [name for name in os.environ if name.startswith("TEMPORAL_") and "VERSION_CHECK" not in name]:
         del os.environ[name]
@@ -98,7 +98,7 @@ def own_options():
 def program():
     path = pathlib.Path(os.environ["RAFTORAL"]).resolve()
     if not path.exists():
-        pytest.fail(f"{path} is missing: run 'swift build --disable-default-traits --product raftoral'")
+        pytest.fail(f"{path} is missing: run 'make build BUILD=quick', or name a program in RAFTORAL")
     return path
 
 

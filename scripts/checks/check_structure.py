@@ -18,7 +18,7 @@ BLOCK = re.compile(r"^(?:[@\w()]+ )*?(?:class|struct|enum|actor|extension) ([\w.
 PART = re.compile(r"^(?:/// - State: (.*)\n)?(?:\w+ )?struct (\w+): RunPart\b", re.MULTILINE)
 SHARD_BRANCH = re.compile(r"\b(?:isSpread|whenSpread|isAmongGroups)\b")
 # Other modules do not know the state of a run, except the simulator, which checks it.
-MODULES = ("Engine", "Workflows", "Features", "InnerLoops", "Migrations", "Node")
+MODULES = ("Engine", "Workflows", "Features", "Migrations", "Node")
 
 Sources = dict[Path, str]
 

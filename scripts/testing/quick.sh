@@ -15,13 +15,14 @@ fi
 
 # Package.swift then keeps only this test target and what it depends on.
 export RAFTORAL_QUICK=$module
-scripts/swift-build.sh --build-tests
+scripts/swift-build.sh quick --build-tests
 
 # `swift test` passes when its filter matches nothing.
 selection="^${module}Tests\..*${filter:+($filter)}"
-listed=$(swift test list --disable-default-traits --skip-build)
+options=(--disable-default-traits --skip-build -c release --scratch-path .build/swiftpm/quick)
+listed=$(swift test list "${options[@]}")
 if ! grep -qE -- "$selection" <<<"$listed"; then
-    echo "quick: no test of ${module}Tests matches FILTER='$filter'. 'swift test list --disable-default-traits' prints the names" >&2
+    echo "quick: no test of ${module}Tests matches FILTER='$filter'. '.build/quick/raftoralPackageTests.xctest --list-tests' prints the names" >&2
     exit 64
 fi
-exec swift test --disable-default-traits --skip-build --filter "$selection"
+exec swift test "${options[@]}" --filter "$selection"

@@ -10,9 +10,8 @@ program=.build/$kind/release/raftoralPackageTests.xctest
 logs=.build/sanitize-$kind
 selection=$(IFS='|' && echo "^(${*:-.*})Tests\\.")
 
-# The build of `make test`, with its assertions and optimized libraries: otherwise the simulator's tests take hours.
-RAFTORAL_OPTIMIZE=1 scripts/swift-build.sh --build-tests -c release --sanitize="$kind" --scratch-path ".build/$kind" \
-    -debug-info-format "${DEBUG_INFO:-none}" || exit
+# Without optimized libraries, the simulator's tests would take hours.
+scripts/swift-build.sh checked --build-tests --sanitize="$kind" --scratch-path ".build/$kind" || exit
 
 # The program that prints backtraces hangs when it is started by a sanitized one.
 export SWIFT_BACKTRACE=enable=no

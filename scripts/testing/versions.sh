@@ -28,8 +28,8 @@ program_of() { # COMMIT, FILE, or nothing for the previous release
 previous=$(program_of "${PREVIOUS:-}")
 older=$(program_of "${OLDER:-daaa971688b3a558d889b3cc56ddaa1305eac8a9}")
 if [ $# -eq 0 ]; then
-    scripts/swift-build.sh --product raftoral
-    set -- .build/debug/raftoral
+    scripts/swift-build.sh quick --product raftoral
+    set -- .build/quick/raftoral
 fi
 echo "versions: $("$1" --version) ($1) after $("$previous" --version) ($previous) and $("$older" --version) ($older)"
 python=$(scripts/venv.sh)

@@ -5,7 +5,6 @@ import RaftoralStorage
 import RaftoralStorageTesting
 import RaftoralTemporalMessages
 
-@testable import RaftoralInnerLoops
 @testable import RaftoralEngine
 @testable import RaftoralFeatures
 @testable import RaftoralWorkflows

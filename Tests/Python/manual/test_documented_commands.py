@@ -27,10 +27,10 @@ LONGER = {
     "kills-orders": "faults/test_order_kills.py",
     "objects": "faults/test_object_ledger.py",
 }
-# Covered by `make test` itself, by test_cluster_script.py, by test_contributor_loop.py and by tests below; the rest run no
+# Covered by `make test-all` itself, by test_cluster_script.py, by test_contributor_loop.py and by tests below; the rest run no
 # program of ours.
 ELSEWHERE = {
-    "test", "quick", "check", "build", "fuzz", "cluster", "failover", "cluster-stop", "certs",
+    "test", "test-all", "quick", "check", "build", "fuzz", "cluster", "failover", "cluster-stop", "certs",
 }
 NO_PROGRAM = {"help", "deps", "format", "proto", "clean", "public-api", "reference"}
 
@@ -83,8 +83,8 @@ def test_programs_and_scripts_that_documents_name_exist(program):
         text = document.read_text()
         for name in re.findall(r"scripts/[a-z/-]+\.sh", text):
             assert (REPOSITORY / name).exists(), f"{document}: {name}"
-        for name in re.findall(r"swift run (?:-c release |--disable-default-traits )*([a-z][a-z-]+)", text):
-            assert (program.parent / name).exists(), f"{document}: swift run {name}"
+        for name in re.findall(r"scripts/example\.sh ([a-z][a-z-]+)", text):
+            assert (program.parent / name).exists(), f"{document}: scripts/example.sh {name}"
 
 
 # MARK: - The program's own commands

@@ -40,12 +40,12 @@ WITH: list[str] = []
 
 
 def size(usual: int, full: int) -> int:
-    """A count or a time of a test. No scale makes it smaller than in `make test`."""
+    """A count or a time of a test. No scale makes it smaller than in `make test-all`."""
     return max(usual, round(full * SCALE)) if IS_FULL else usual
 
 
 def seed(usual: int | None = None) -> int:
-    """That of `--seed`. Otherwise a random one, unless `make test` has a usual one and the size is not full."""
+    """That of `--seed`. Otherwise a random one, unless `make test-all` has a usual one and the size is not full."""
     if SEED is not None:
         return SEED
     return random.SystemRandom().randrange(1, 1 << 32) if IS_FULL or usual is None else usual

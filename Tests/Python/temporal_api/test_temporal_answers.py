@@ -59,7 +59,7 @@ class Source:
 
 @functools.cache
 def sources():
-    folders = ("Engine", "Workflows", "Features", "InnerLoops", "Router")
+    folders = ("Engine", "Workflows", "Features", "Router")
     files = [file for folder in folders for file in REPOSITORY.glob(f"Sources/*/{folder}/**/*.swift")]
     # A generated constructor names every field, so only its calls count. A generated setter counts for the event of its line.
     setters = re.findall(r"(\w+)\(var event\):(.*)", (REPOSITORY / "Sources/3-StateMachine/Engine/Generated/EventTypes.swift").read_text())

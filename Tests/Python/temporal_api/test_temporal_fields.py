@@ -23,7 +23,7 @@ def call(cluster):
 @functools.cache
 def written_code():
     """The hand-written Swift that handles Temporal's API, without comments."""
-    folders = ("Engine", "Workflows", "Features", "InnerLoops", "Router")
+    folders = ("Engine", "Workflows", "Features", "Router")
     files = [file for folder in folders for file in REPOSITORY.glob(f"Sources/*/{folder}/**/*.swift")]
     code = "\n".join(file.read_text() for file in files if ".pb." not in file.name and file.name != "EventTypes.swift")
     return re.sub(r"(^| )//.*|^ *@inlinable package static func .*-> Self \{$", "", code, flags=re.MULTILINE)

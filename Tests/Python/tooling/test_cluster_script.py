@@ -30,6 +30,7 @@ def test_start_failover_stop(program, tmp_path):
     try:
         assert code == 0, out + err
         assert "✓ 3 nodes are one cluster\n" in out and '{"result":832040}\n' in out
+        assert re.search(r"\ncharged for a book\n✗ kill -9 .*\n▶ .*\nshipped a book\n✓ the order has shipped, with 1 charge\n", out), out
         assert out.count("voter") == 6
         assert out.endswith(f" http://127.0.0.1:{first}/\n")
         code, _, err = script("start", 3, first)

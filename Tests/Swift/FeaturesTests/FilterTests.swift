@@ -1,7 +1,6 @@
 import RaftoralTemporalMessages
 import XCTest
 
-@testable import RaftoralInnerLoops
 @testable import RaftoralFeatures
 
 final class FilterTests: XCTestCase {

@@ -6,7 +6,6 @@ import RaftoralStorageTesting
 import RaftoralTemporalMessages
 import XCTest
 
-@testable import RaftoralInnerLoops
 @testable import RaftoralEngine
 @testable import RaftoralFeatures
 @testable import RaftoralWorkflows

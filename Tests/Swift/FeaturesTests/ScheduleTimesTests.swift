@@ -6,7 +6,6 @@ import RaftoralTemporalMessages
 import RaftoralWorkflows
 import XCTest
 
-@testable import RaftoralInnerLoops
 @testable import RaftoralFeatures
 
 func seconds(_ text: String) -> Int64 { (SearchAttributeValue.microseconds(Array(text.utf8)[...]) ?? 0) / 1_000_000 }

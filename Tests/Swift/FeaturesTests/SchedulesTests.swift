@@ -5,7 +5,6 @@ import RaftoralModel
 import RaftoralTemporalMessages
 import XCTest
 
-@testable import RaftoralInnerLoops
 @testable import RaftoralFeatures
 
 /// An engine with the schedule `s`, and a leader that the test plays. Times are seconds since 1970.

@@ -1,7 +1,7 @@
 import RaftoralBase
 import XCTest
 
-@testable import RaftoralInnerLoops
+@testable import RaftoralFeatures
 
 final class StateEditTests: XCTestCase {
     private func edit(_ old: String, _ new: String, notes: String = "") throws -> StateEdit {

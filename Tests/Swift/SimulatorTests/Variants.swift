@@ -1,6 +1,6 @@
 import Foundation
 
-/// `make test` tries a few seeds or variants of a test. `make release-check` sets RAFTORAL_VARIANTS=all.
+/// `make test-all` tries a few seeds or variants of a test. `make release-check` sets RAFTORAL_VARIANTS=all.
 enum Variants {
     static let areAll = ProcessInfo.processInfo.environment["RAFTORAL_VARIANTS"] == "all"
 

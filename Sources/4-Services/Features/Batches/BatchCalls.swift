@@ -1,4 +1,3 @@
-import RaftoralInnerLoops
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages

@@ -1,4 +1,3 @@
-import RaftoralInnerLoops
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
@@ -82,7 +81,14 @@ final class NexusDispatcher: EffectJob {
     // MARK: - Following the group
 
     func handle(_ effects: [ExecutionEffect]) {
-        guard effects.concernNexus || engine.endpoints.key != nil else { return }
+        // Only these effects can make an operation or a callback due.
+        let concernsNexus = effects.contains { effect in
+            switch effect {
+            case .nexusChanged, .ownershipChanged: true
+            default: false
+            }
+        }
+        guard concernsNexus || engine.endpoints.key != nil else { return }
         follow()
         guard term > 0 else { return }
         for case .ownershipChanged in effects { followOwnership() }

@@ -1,4 +1,3 @@
-import RaftoralInnerLoops
 import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralTemporalMessages

@@ -1,7 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
-import RaftoralInnerLoops
 import RaftoralMessages
 import RaftoralModel
 import RaftoralRouter

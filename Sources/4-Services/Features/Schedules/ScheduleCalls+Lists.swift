@@ -1,4 +1,3 @@
-import RaftoralInnerLoops
 import RaftoralEngine
 import RaftoralOperatorMessages
 import RaftoralRouter

@@ -1,7 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
-import RaftoralInnerLoops
 
 // A schedule that waits for the release of restored work takes no time, as in an outage. Afterwards each of its times is started,
 // or counted as skipped, missed or dropped, unless the operator has left it out.

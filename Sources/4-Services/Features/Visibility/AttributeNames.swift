@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralInnerLoops
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralStorage

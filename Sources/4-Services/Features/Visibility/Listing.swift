@@ -1,4 +1,3 @@
-import RaftoralInnerLoops
 import RaftoralBase
 import RaftoralEngine
 import RaftoralOperatorMessages

@@ -1,4 +1,3 @@
-import RaftoralInnerLoops
 import RaftoralStorage
 import RaftoralWorkflows
 

@@ -1,4 +1,3 @@
-import RaftoralInnerLoops
 import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages

@@ -4,8 +4,8 @@ import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// Finds the nominal times of a specification, in seconds since 1970, with a bounded amount of work.
-package struct ScheduleTimes {
-    package enum Next: Equatable {
+struct ScheduleTimes {
+    enum Next: Equatable {
         case at(Int64)
         case never
         /// The steps are used up. Nothing matches up to this time.
@@ -13,12 +13,12 @@ package struct ScheduleTimes {
     }
 
     /// Comparisons of a time with a calendar or an interval in one log entry. A search that needs more continues later.
-    package static let stepCountMax = 10_000
+    static let stepCountMax = 10_000
 
-    package var leftStepCount = stepCountMax
+    var leftStepCount = stepCountMax
     /// The times and triggers that the entry has taken. The schedule has to account for each.
-    package var takenCount: Int64 = 0
-    package let rules: Rules
+    var takenCount: Int64 = 0
+    let rules: Rules
     private let calendars: [CalendarPattern]
     /// What each calendar has answered last.
     private var found: [(from: Int64, time: Int64)]
@@ -30,7 +30,7 @@ package struct ScheduleTimes {
     private var hash = StableHash()
 
     /// - Parameter name: makes the jitter differ from that of other schedules.
-    package init(_ spec: Temporal.ScheduleSpec, zones: TimeZones, rules: Rules = .newest, name: String = "") {
+    init(_ spec: Temporal.ScheduleSpec, zones: TimeZones, rules: Rules = .newest, name: String = "") {
         self.rules = rules
         calendars = spec.structuredCalendar.map(CalendarPattern.init)
         found = Array(repeating: (.max, .max), count: calendars.count)
@@ -44,7 +44,7 @@ package struct ScheduleTimes {
     }
 
     /// Each call gets further than `cursor`, even without steps left.
-    package mutating func next(after cursor: Int64) -> Next {
+    mutating func next(after cursor: Int64) -> Next {
         var start = max(cursor + 1, firstSeconds)
         while true {
             let time = firstIncluded(from: start)
@@ -100,7 +100,7 @@ package struct ScheduleTimes {
     }
 
     /// With the jitter, which is the same on every look, and ends before the next nominal time.
-    package mutating func dueMilliseconds(of nominal: Int64) -> Int64 {
+    mutating func dueMilliseconds(of nominal: Int64) -> Int64 {
         guard jitterMilliseconds > 0 else { return nominal * 1_000 }
         // An excluded time ends it, too: that needs no search.
         let gap = min(firstIncluded(from: nominal + 1), TimeZoneRules.endSeconds + 1) - nominal
@@ -110,7 +110,7 @@ package struct ScheduleTimes {
     }
 
     /// When the next actions are due. `isComplete` is false if the steps were used up first.
-    package mutating func list(after start: Int64, through end: Int64 = .max, count: Int) -> (
+    mutating func list(after start: Int64, through end: Int64 = .max, count: Int) -> (
         times: [Temporal.Timestamp], isComplete: Bool
     ) {
         var (times, cursor): ([Temporal.Timestamp], Int64) = ([], start)

@@ -15,15 +15,15 @@ import RaftoralProtobuf
 /// - any other, such as that of a codec: `application/x-temporal-payload`: the whole `Payload` as protobuf.
 ///
 /// `application/json` with a `charset` is read as `json/plain`.
-package struct NexusContent {
+struct NexusContent {
     private static let wholePayload = "application/x-temporal-payload"
     private static let unknownEncoding = "unknown/nexus-content"
 
     /// The type is empty if the message has no `Content-Type`.
-    package let type: String
-    package let body: [UInt8]
+    let type: String
+    let body: [UInt8]
 
-    package init(type: String, body: [UInt8]) {
+    init(type: String, body: [UInt8]) {
         self.type = type
         self.body = body
     }
@@ -31,7 +31,7 @@ package struct NexusContent {
 
 extension NexusContent {
     /// A payload with more metadata than its media type can tell, such as an encrypted one, is sent whole.
-    package init(payload: [UInt8]) {
+    init(payload: [UInt8]) {
         let fields = NumberedFields(payload[...])
         let metadata = fields.parts(PayloadField.metadata)
         let text = { (name: String) in
@@ -59,13 +59,13 @@ extension NexusContent {
     }
 
     /// The content has one of the types for Temporal's own encodings, none of which a browser runs.
-    package var isInert: Bool {
+    var isInert: Bool {
         let known = ["", "application/json", "application/octet-stream", "application/x-protobuf", Self.wholePayload]
         // Of a list of types, browsers take the last.
         return known.contains(String(type.prefix { $0 != ";" })) && !type.contains(",")
     }
 
-    package func payload() throws(JSONFailure) -> [UInt8] {
+    func payload() throws(JSONFailure) -> [UInt8] {
         let parts = type.split(separator: ";").map { $0.filter { !" \t\"".contains($0) } }
         let parameter = { (name: String) in
             parts.first { $0.lowercased().hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
@@ -86,7 +86,7 @@ extension NexusContent {
         return Self.payload(metadata, data: body)
     }
 
-    package static func payload(_ metadata: [(String, String)], data: [UInt8]) -> [UInt8] {
+    static func payload(_ metadata: [(String, String)], data: [UInt8]) -> [UInt8] {
         var output = [UInt8]()
         ShorthandPayload(metadata, data: data).write(to: &output)
         return output

@@ -3,13 +3,13 @@ import RaftoralProtoJSON
 import RaftoralProtobuf
 
 /// A failure as Nexus has it in JSON, and its conversion from and to an encoded failure of Temporal's API.
-package struct NexusFailureJSON {
+struct NexusFailureJSON {
     /// Causes of a failure from a URL that are kept.
-    package static let nexusCauseCountMax = 16
+    static let nexusCauseCountMax = 16
     private static let temporalType = "temporal.api.failure.v1.Failure"
     private static let handlerType = "nexus.HandlerError"
 
-    package var message = ""
+    var message = ""
     private var stackTrace = ""
     private var metadata: [(name: String, value: String)] = []
     /// The details are JSON.
@@ -22,17 +22,17 @@ package struct NexusFailureJSON {
     private var isHandlerError: Bool { metadata("type") == Self.handlerType }
 
     /// The type is a word such as `BAD_REQUEST`, or nil if this is no handler error, or names no type.
-    package var handlerErrorType: String? {
+    var handlerErrorType: String? {
         isHandlerError ? FlatJSON.text("type", in: details).flatMap { $0.isEmpty ? nil : $0 } : nil
     }
 
     /// An operation error names the state in which its operation has ended.
-    package var operationState: String? { FlatJSON.text("state", in: details) }
+    var operationState: String? { FlatJSON.text("state", in: details) }
 
-    package init(message: String = "") { self.message = message }
+    init(message: String = "") { self.message = message }
 
     /// - Parameter details: JSON.
-    package init(
+    init(
         message: String, stackTrace: String, metadata: [(name: String, value: String)], details: [UInt8], cause: Self?
     ) {
         (self.message, self.stackTrace, self.metadata, self.details) = (message, stackTrace, metadata, details)
@@ -41,7 +41,7 @@ package struct NexusFailureJSON {
 
     // MARK: JSON
 
-    package init(json: [UInt8]) throws(JSONFailure) {
+    init(json: [UInt8]) throws(JSONFailure) {
         var reader = JSONReader(json[...])
         try self.init(&reader, depth: 0)
         try reader.end()
@@ -67,7 +67,7 @@ package struct NexusFailureJSON {
         }
     }
 
-    package var json: [UInt8] {
+    var json: [UInt8] {
         var writer = JSONWriter()
         writer.beginObject()
         writer.name("message")
@@ -91,7 +91,7 @@ package struct NexusFailureJSON {
     // MARK: From Temporal
 
     /// - Parameter type: such as `BAD_REQUEST`.
-    package init(handlerError type: String, _ message: String, isRetryable: Bool? = nil) {
+    init(handlerError type: String, _ message: String, isRetryable: Bool? = nil) {
         self.message = message
         metadata = [("type", Self.handlerType)]
         details = FlatJSON.object([("type", type)])
@@ -101,7 +101,7 @@ package struct NexusFailureJSON {
     }
 
     /// The error of an operation that has ended in this state. Readers that know Temporal take only its cause.
-    package init(operationError state: String, cause: Self) {
+    init(operationError state: String, cause: Self) {
         self.init(
             message: cause.message, stackTrace: "",
             metadata: [("type", "nexus.OperationError"), ("unwrap-error", "true")],
@@ -109,7 +109,7 @@ package struct NexusFailureJSON {
     }
 
     /// Readers that know Temporal find all causes in the details. Others get the first ones as `cause`.
-    package init(temporal failure: [UInt8]) { self.init(temporal: failure[...], causeCount: 3) }
+    init(temporal failure: [UInt8]) { self.init(temporal: failure[...], causeCount: 3) }
 
     private init(temporal failure: ArraySlice<UInt8>, causeCount: Int) {
         let fields = NumberedFields(failure)
@@ -142,7 +142,7 @@ package struct NexusFailureJSON {
     // MARK: To Temporal
 
     /// - Parameter isCanceled: it is the failure of an operation that has ended as canceled, which SDKs tell by the kind.
-    package func temporal(isCanceled: Bool = false) -> [UInt8] {
+    func temporal(isCanceled: Bool = false) -> [UInt8] {
         if metadata("unwrap-error") == "true", let cause = causes.first {
             return cause.temporal(isCanceled: isCanceled)
         }
@@ -174,7 +174,7 @@ package struct NexusFailureJSON {
 
     /// The failure of a response that is a handler error of this type.
     /// - Parameter isRetryable: what the response's header says.
-    package func temporal(handlerError type: String, isRetryable: Bool?) -> [UInt8] {
+    func temporal(handlerError type: String, isRetryable: Bool?) -> [UInt8] {
         var error = isHandlerError ? self : Self(handlerError: type, message)
         if !isHandlerError { error.causes = [self] }
         let said = isHandlerError ? retryableOverride : nil
@@ -227,8 +227,8 @@ package struct NexusFailureJSON {
 }
 
 /// JSON objects whose values are strings.
-package enum FlatJSON {
-    package static func object(_ members: [(name: String, value: String)]) -> [UInt8] {
+enum FlatJSON {
+    static func object(_ members: [(name: String, value: String)]) -> [UInt8] {
         var writer = JSONWriter()
         writer.beginObject()
         for (name, value) in members {
@@ -240,5 +240,5 @@ package enum FlatJSON {
     }
 
     /// Returns nil unless `json` is an object with a string of this name.
-    package static func text(_ name: String, in json: [UInt8]) -> String? { JSONReader(json[...]).member(name) }
+    static func text(_ name: String, in json: [UInt8]) -> String? { JSONReader(json[...]).member(name) }
 }

@@ -4,9 +4,9 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 
 /// The rows by which the index finds the value of a search attribute.
-package enum IndexedValues {
+enum IndexedValues {
     /// Stored: the numbers must not change.
-    package enum Form: Int64, Sendable {
+    enum Form: Int64, Sendable {
         case string, number, bool
         /// Microseconds since 1970, beside each string that is a time.
         case time
@@ -19,7 +19,7 @@ package enum IndexedValues {
     }
 
     /// The names whose former value is gone.
-    package static func forEachChanged(
+    static func forEachChanged(
         of before: Temporal.SearchAttributes?, in after: Temporal.SearchAttributes?,
         _ body: (_ name: String) throws(StorageError) -> Void
     ) throws(StorageError) {
@@ -27,7 +27,7 @@ package enum IndexedValues {
     }
 
     /// The rows of the values that are new.
-    package static func forEachNew(
+    static func forEachNew(
         in after: Temporal.SearchAttributes?, since before: Temporal.SearchAttributes?,
         _ body: (_ name: String, Form, StateValue) throws(StorageError) -> Void
     ) throws(StorageError) {
@@ -45,7 +45,7 @@ package enum IndexedValues {
             .ordered { $0.key < $1.key }
     }
 
-    package static func values(of payload: Temporal.Payload) -> [(Form, StateValue)] {
+    static func values(of payload: Temporal.Payload) -> [(Form, StateValue)] {
         (SearchAttributeValue(payload.data)?.scalars ?? []).flatMap { scalar -> [(Form, StateValue)] in
             switch scalar {
             case .bool(let value): return [(.bool, .integer(value ? 1 : 0))]
@@ -61,7 +61,7 @@ package enum IndexedValues {
         }
     }
 
-    package static func words(of text: String) -> [StateValue] {
+    static func words(of text: String) -> [StateValue] {
         text.lowercased().split { !$0.isLetter && !$0.isNumber }.map { .text(String($0)) }
     }
 }

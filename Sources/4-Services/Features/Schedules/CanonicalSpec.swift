@@ -4,14 +4,14 @@ import RaftoralTemporalMessages
 
 extension Temporal.ScheduleSpec {
     /// Calendars, cron strings and intervals of one schedule.
-    package static let partCountMax = 200
+    static let partCountMax = 200
     /// Excluded calendars of one schedule.
-    package static let exclusionCountMax = 1_000
+    static let exclusionCountMax = 1_000
     /// The specification of one schedule.
-    package static let byteCountMax = 64 << 10
+    static let byteCountMax = 64 << 10
 
     /// As it is stored and shown: only structured calendars and intervals, with their defaults.
-    package func canonical() throws(SpecProblem) -> Self {
+    func canonical() throws(SpecProblem) -> Self {
         try checkSize()
         var spec = Self(startTime: startTime, endTime: endTime, jitter: jitter, timezoneName: timezoneName)
         spec.structuredCalendar =
@@ -73,13 +73,13 @@ extension Temporal.IntervalSpec {
 }
 
 extension Temporal.Duration {
-    package var isNegative: Bool { seconds < 0 || nanos < 0 }
+    var isNegative: Bool { seconds < 0 || nanos < 0 }
 }
 
 extension Temporal.Timestamp {
     /// Rounded down, within the years that schedules have.
-    package var scheduleSeconds: Int64 { min(max(seconds, 0), TimeZoneRules.endSeconds - 1) }
+    var scheduleSeconds: Int64 { min(max(seconds, 0), TimeZoneRules.endSeconds - 1) }
 
     /// The last whole second before it.
-    package var secondsBefore: Int64 { max(0, scheduleSeconds - (nanos > 0 ? 0 : 1)) }
+    var secondsBefore: Int64 { max(0, scheduleSeconds - (nanos > 0 ? 0 : 1)) }
 }

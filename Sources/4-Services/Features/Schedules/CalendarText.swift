@@ -5,7 +5,7 @@ import RaftoralTemporalMessages
 extension Temporal.StructuredCalendarSpec {
     /// Temporal's ranges have no word for `L`, the last day of the month. It becomes one calendar for each length of a month, which
     /// every SDK can read from a description and send back in an update.
-    package static func calendars(_ text: Temporal.CalendarSpec) throws(SpecProblem) -> [Self] {
+    static func calendars(_ text: Temporal.CalendarSpec) throws(SpecProblem) -> [Self] {
         let days = text.dayOfMonth.filter { !$0.isWhitespace }.split(separator: ",", omittingEmptySubsequences: false)
         let others = days.filter { $0 != "L" && $0 != "l" }
         guard others.count < days.count, !others.contains("") else { return [try Self(text)] }
@@ -37,7 +37,7 @@ extension Temporal.StructuredCalendarSpec {
         for field in CalendarField.all { self[keyPath: field.ranges] = try field.parse(text[keyPath: field.text]) }
     }
 
-    package func checked() throws(SpecProblem) -> Self {
+    func checked() throws(SpecProblem) -> Self {
         var calendar = self
         for field in CalendarField.all {
             calendar[keyPath: field.ranges] = try self[keyPath: field.ranges].map(field.checked)
@@ -48,16 +48,16 @@ extension Temporal.StructuredCalendarSpec {
 
 /// `CRON_TZ=Europe/Berlin 30 6 * * MON # comment`, with a year as the 6th field or with 7 fields from the second to the year;
 /// `@daily` and the like; `@every 90m/10m`.
-package struct CronString {
-    package enum Times {
+struct CronString {
+    enum Times {
         case calendars([Temporal.StructuredCalendarSpec])
         case interval(Temporal.IntervalSpec)
     }
 
-    package let zone: String
-    package let times: Times
+    let zone: String
+    let times: Times
 
-    package init(_ text: String) throws(SpecProblem) {
+    init(_ text: String) throws(SpecProblem) {
         let code = text.prefix { $0 != "#" }
         let words = CronWords(code)
         let fields = words.fields

@@ -1,26 +1,26 @@
 import RaftoralBase
 
 /// Why a filter is refused. The three kinds and their first words are those of Temporal's server.
-package struct FilterProblem: Error, Equatable {
-    package let reason: String
+struct FilterProblem: Error, Equatable {
+    let reason: String
 
-    package init(reason: String) { self.reason = reason }
+    init(reason: String) { self.reason = reason }
 
-    package static func malformed(_ text: String) -> Self { Self(reason: "malformed SQL query: " + text) }
-    package static func unsupported(_ text: String) -> Self { Self(reason: "operation is not supported: " + text) }
-    package static func invalid(_ text: String) -> Self { Self(reason: "invalid expression: " + text) }
+    static func malformed(_ text: String) -> Self { Self(reason: "malformed SQL query: " + text) }
+    static func unsupported(_ text: String) -> Self { Self(reason: "operation is not supported: " + text) }
+    static func invalid(_ text: String) -> Self { Self(reason: "invalid expression: " + text) }
 
-    package var message: String { "invalid query: " + reason }
+    var message: String { "invalid query: " + reason }
 }
 
 /// Terms joined by AND and OR. NOT is part of a term.
-package enum Logic<Term: Sendable>: Sendable {
+enum Logic<Term: Sendable>: Sendable {
     case term(Term)
     /// Without parts it always holds.
     case all([Logic])
     case any([Logic])
 
-    package var terms: [Term] {
+    var terms: [Term] {
         switch self {
         case .term(let term): [term]
         case .all(let parts), .any(let parts): parts.flatMap { $0.terms }
@@ -28,17 +28,17 @@ package enum Logic<Term: Sendable>: Sendable {
     }
 
     /// The parts that must all hold.
-    package var conjuncts: [Logic] { if case .all(let parts) = self { parts } else { [self] } }
-    package var disjuncts: [Logic] { if case .any(let parts) = self { parts } else { [self] } }
+    var conjuncts: [Logic] { if case .all(let parts) = self { parts } else { [self] } }
+    var disjuncts: [Logic] { if case .any(let parts) = self { parts } else { [self] } }
 
-    package var levelCount: Int {
+    var levelCount: Int {
         switch self {
         case .term: 0
         case .all(let parts), .any(let parts): 1 + (parts.map { $0.levelCount }.max() ?? 0)
         }
     }
 
-    package func map<Other>(_ transform: (Term) throws(FilterProblem) -> Other) throws(FilterProblem) -> Logic<Other> {
+    func map<Other>(_ transform: (Term) throws(FilterProblem) -> Other) throws(FilterProblem) -> Logic<Other> {
         switch self {
         case .term(let term): .term(try transform(term))
         case .all(let parts): .all(try parts.map { part throws(FilterProblem) in try part.map(transform) })
@@ -46,7 +46,7 @@ package enum Logic<Term: Sendable>: Sendable {
         }
     }
 
-    package func holds(_ test: (Term) -> Bool) -> Bool {
+    func holds(_ test: (Term) -> Bool) -> Bool {
         switch self {
         case .term(let term): test(term)
         case .all(let parts): parts.allSatisfy { $0.holds(test) }
@@ -58,15 +58,15 @@ package enum Logic<Term: Sendable>: Sendable {
 /// The filter of a list as it is written: comparisons joined by AND, OR, NOT and parentheses. Names have no types yet.
 ///
 ///     WorkflowType = 'order' AND (ExecutionStatus = 'Running' OR StartTime > '2026-01-01T00:00:00Z')
-package struct FilterSyntax: Sendable {
-    package enum Literal: Sendable {
+struct FilterSyntax: Sendable {
+    enum Literal: Sendable {
         case text(String)
         case integer(Int64)
         case fraction(Double)
         case bool(Bool)
     }
 
-    package enum Operator: String, Sendable {
+    enum Operator: String, Sendable {
         case equal = "="
         case less = "<"
         case lessOrEqual = "<="
@@ -79,29 +79,29 @@ package struct FilterSyntax: Sendable {
         case isSet = "IS NOT NULL"
     }
 
-    package struct Comparison: Sendable {
-        package let name: String
-        package let operation: Operator
-        package let literals: [Literal]
-        package let isNegated: Bool
+    struct Comparison: Sendable {
+        let name: String
+        let operation: Operator
+        let literals: [Literal]
+        let isNegated: Bool
     }
 
     /// The filter of a list.
-    package static let byteCountMax = 16 << 10
+    static let byteCountMax = 16 << 10
     /// Comparisons in the filter of a list. SQLite bounds the height of an expression.
-    package static let comparisonCountMax = 800
+    static let comparisonCountMax = 800
     /// Levels of AND within OR within AND in the filter of a list. The stack of SQLite's parser has 100 entries.
-    package static let levelCountMax = 20
+    static let levelCountMax = 20
     /// Parentheses within each other in the filter of a list. Each takes some of the stack.
-    package static let parenthesisCountMax = 100
+    static let parenthesisCountMax = 100
 
-    package private(set) var root = Logic<Comparison>.all([])
-    package private(set) var isGroupedByStatus = false
+    private(set) var root = Logic<Comparison>.all([])
+    private(set) var isGroupedByStatus = false
 
     /// The filter that every run passes.
-    package init() {}
+    init() {}
 
-    package init(_ text: String) throws(FilterProblem) {
+    init(_ text: String) throws(FilterProblem) {
         guard text.utf8.count <= Self.byteCountMax else {
             throw .invalid("it has more than \(Self.byteCountMax) bytes")
         }
@@ -286,7 +286,7 @@ private struct Parser {
 }
 
 extension FilterSyntax.Literal: CustomStringConvertible {
-    package init?(number text: String) {
+    init?(number text: String) {
         if let integer = Int64(text) {
             self = .integer(integer)
         } else if let fraction = Double(text), fraction.isFinite {
@@ -296,7 +296,7 @@ extension FilterSyntax.Literal: CustomStringConvertible {
         }
     }
 
-    package var description: String {
+    var description: String {
         switch self {
         case .text(let text): "'\(text.prefix(100))'"
         case .integer(let number): "\(number)"
@@ -306,7 +306,7 @@ extension FilterSyntax.Literal: CustomStringConvertible {
     }
 
     /// `1h30m` and `1.5s` as in Go, `2d`, `01:30:00`, or digits alone.
-    package static func nanoseconds(_ text: String) -> Int64? {
+    static func nanoseconds(_ text: String) -> Int64? {
         if let count = Int64(text) { return count }
         let clock = text.split(separator: ":", omittingEmptySubsequences: false)
         let written = clock.count == 3 ? "\(clock[0])h\(clock[1])m\(clock[2])s"[...] : text[...]

@@ -2,10 +2,10 @@ import RaftoralBase
 
 /// Compares the JSON of a state with an operator's version of it, and carries the notes over that restore what JSON lacks
 /// (docs/internals/formats.md). A part keeps its type while it keeps its kind of JSON. A new part has none.
-package struct StateEdit {
-    package struct Change: Equatable, Sendable {
+struct StateEdit {
+    struct Change: Equatable, Sendable {
         /// The values are shortened JSON, and empty for a part that does not exist.
-        package let path, before, after: String
+        let path, before, after: String
     }
 
     /// An entry of `forms` or `dates`.
@@ -33,13 +33,13 @@ package struct StateEdit {
     /// What the notes of a corrected state may take while they are carried over.
     private static let carriedNoteByteCountMax = 8 << 20
 
-    package private(set) var changes: [Change] = []
-    package private(set) var changeCount = 0
-    package private(set) var warnings: [String] = []
+    private(set) var changes: [Change] = []
+    private(set) var changeCount = 0
+    private(set) var warnings: [String] = []
     /// The new state.
-    package private(set) var data: [UInt8] = []
+    private(set) var data: [UInt8] = []
     /// Empty: it has none.
-    package private(set) var notes: [UInt8] = []
+    private(set) var notes: [UInt8] = []
 
     private var shapes = PythonShapes(nil)
     /// Python's classes that share a union.
@@ -50,7 +50,7 @@ package struct StateEdit {
     private var hasUntypedParts = false
 
     /// - Parameter notes: of `stored`. Empty: it has none.
-    package init(from stored: [UInt8], notes: [UInt8], to edited: [UInt8]) throws(JSONFailure) {
+    init(from stored: [UInt8], notes: [UInt8], to edited: [UInt8]) throws(JSONFailure) {
         let new = try JSONPart(parsing: edited)
         guard let old = try? JSONPart(parsing: stored),
             let noted = notes.isEmpty ? JSONPart(members: []) : try? JSONPart(parsing: notes)

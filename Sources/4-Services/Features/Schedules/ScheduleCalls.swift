@@ -130,6 +130,29 @@ struct ScheduleCalls {
         swiftVersion: UInt32? = nil, in namespace: String, for call: any ServiceCall,
         _ body: @escaping (ScheduleDefinition, Temporal.SchedulePolicies, Temporal.ScheduleState) -> Void
     ) {
+        let proceed = {
+            define(schedule, id: id, memo, attributes, swiftVersion: swiftVersion, in: namespace, for: call, body)
+        }
+        // A host that declares a schedule brings the code itself.
+        swiftVersion == nil ? lookUpCode(of: schedule, in: namespace, for: call, then: proceed) : proceed()
+    }
+
+    /// Runs `body` once this node can tell whether the Swift workflow that the schedule starts, if any, is registered.
+    func lookUpCode(
+        of schedule: Temporal.Schedule?, in namespace: String, for call: any ServiceCall,
+        then body: @escaping () -> Void
+    ) {
+        guard let action = schedule?.action?.startWorkflow, action.taskQueue?.name == Execution.functionQueue else {
+            return body()
+        }
+        workflows.lookUpCode(of: action.workflowType.name, version: nil, in: namespace, for: call, then: body)
+    }
+
+    private func define(
+        _ schedule: Temporal.Schedule?, id: String, _ memo: Temporal.Memo?, _ attributes: Temporal.SearchAttributes?,
+        swiftVersion: UInt32?, in namespace: String, for call: any ServiceCall,
+        _ body: @escaping (ScheduleDefinition, Temporal.SchedulePolicies, Temporal.ScheduleState) -> Void
+    ) {
         guard !id.isEmpty else { return call.fail(.invalidArgument, "ScheduleId is not set on request.") }
         guard let schedule, let action = schedule.action?.startWorkflow else {
             return call.fail(.invalidArgument, "The schedule has no action: name the workflow that it starts.")

@@ -14,16 +14,19 @@ extension ScheduleCalls {
         let parsed = Result { () throws(FilterProblem) in try FilterSyntax(request.query) }
         guard let filter = call.accept(parsed), let original = call.schedule(in: request.description) else { return }
         let schedule = original.schedule ?? .init()
-        var definition = ScheduleDefinition(spec: .init(), action: schedule.action?.startWorkflow ?? .init())
-        let known = [
-            "WorkflowType": definition.action.workflowType.name, "TaskQueue": definition.action.taskQueue?.name ?? "",
-            "TemporalScheduledById": request.scheduleID, "ExecutionStatus": "Running",
-        ]
-        let limits = workflows.engine.namespaces.limits(of: request.namespaceName)
-        var problem = prepare(&definition, schedule.policies ?? .init(), limits, in: request.namespaceName)
-        do throws(SpecProblem) { _ = try schedule.spec?.canonical() } catch { problem = error.message }
-        let isSelected = filter.surelyHolds(for: known)
-        call.respond(CheckScheduleResponse(isSelected: isSelected, problem: problem ?? ""))
+        lookUpCode(of: schedule, in: request.namespaceName, for: call) {
+            var definition = ScheduleDefinition(spec: .init(), action: schedule.action?.startWorkflow ?? .init())
+            let known = [
+                "WorkflowType": definition.action.workflowType.name,
+                "TaskQueue": definition.action.taskQueue?.name ?? "",
+                "TemporalScheduledById": request.scheduleID, "ExecutionStatus": "Running",
+            ]
+            let limits = workflows.engine.namespaces.limits(of: request.namespaceName)
+            var problem = prepare(&definition, schedule.policies ?? .init(), limits, in: request.namespaceName)
+            do throws(SpecProblem) { _ = try schedule.spec?.canonical() } catch { problem = error.message }
+            let isSelected = filter.surelyHolds(for: known)
+            call.respond(CheckScheduleResponse(isSelected: isSelected, problem: problem ?? ""))
+        }
     }
 
     func importSchedule(_ call: any ServiceCall, _ request: ImportScheduleRequest) {

@@ -3,6 +3,7 @@ import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralModel
+import RaftoralRouter
 import RaftoralRuntime
 
 /// Which members and workers can execute a Swift workflow. It keeps this node's entry in the group's catalog up to date.
@@ -66,6 +67,13 @@ package final class CodeHosts {
             ?? [ofNodes.last?.version, ofWorkers.last?.version].compactMap { $0 }.max()
     }
 
+    /// Whether a member or a worker of the namespace has ever had the code, by the entries that this node has applied.
+    func knows(_ type: String, version: UInt32?, in name: String) -> Bool {
+        guard let version else { return highestVersion(of: type, in: name) != nil }
+        return registry.contains(type, version: version) || catalog.hosts(of: type, version: version) != nil
+            || number(of: name).flatMap { workers.code(of: type, version: version, in: $0) } != nil
+    }
+
     /// Who owns a run that this node starts. Nil: no member and no worker of the namespace has ever had the code.
     package func firstOwner(of type: String, version: UInt32, in name: String) -> RunOwner? {
         let own = RunOwner(node: group.node.id, incarnation: group.node.incarnation)
@@ -95,4 +103,16 @@ package final class CodeHosts {
     }
 
     private func number(of name: String) -> Namespace.Number? { machine.engine.namespaces[name]?.number }
+}
+
+extension Workflows {
+    /// Runs `body` once this node can tell whether a Swift workflow is registered. A node that has just joined, restarted or lost its
+    /// leader may lack the entry of the registration, so it catches up before it calls a type unknown. If it cannot, the call fails
+    /// with a status that clients retry.
+    package func lookUpCode(
+        of type: String, version: UInt32?, in namespace: String, for call: any ServiceCall,
+        then body: @escaping () -> Void
+    ) {
+        hosts.knows(type, version: version, in: namespace) ? body() : read(for: call) { _ in body() }
+    }
 }

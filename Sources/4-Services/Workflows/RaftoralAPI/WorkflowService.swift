@@ -61,18 +61,18 @@ package struct WorkflowService: NamespaceService {
 
     // MARK: - Start
 
-    func start(_ call: any ServiceCall, _ request: StartWorkflowRequest) { start(call, request, isCurrent: false) }
-
-    private func start(_ call: any ServiceCall, _ request: StartWorkflowRequest, isCurrent: Bool) {
+    func start(_ call: any ServiceCall, _ request: StartWorkflowRequest) {
         guard !request.type.isEmpty else { return call.fail(.invalidArgument, "workflow_type is empty") }
+        let asked = request.version == 0 ? nil : request.version
+        workflows.lookUpCode(of: request.type, version: asked, in: namespace, for: call) {
+            start(call, request, version: asked)
+        }
+    }
+
+    private func start(_ call: any ServiceCall, _ request: StartWorkflowRequest, version asked: UInt32?) {
         let hosts = workflows.hosts
-        let version = request.version == 0 ? hosts.highestVersion(of: request.type, in: namespace) : request.version
+        let version = asked ?? hosts.highestVersion(of: request.type, in: namespace)
         guard let version, let owner = hosts.firstOwner(of: request.type, version: version, in: namespace) else {
-            // This node may not have heard of the member that has it yet.
-            if !isCurrent, workflows.group.leader != .none, workflows.group.members.count > 1 {
-                return workflows.read(for: call) { _ in self.start(call, request, isCurrent: true) }
-            }
-            let asked = request.version == 0 ? nil : request.version
             let message = hosts.refusal(of: request.type, version: asked, in: namespace)
             return call.fail(GRPCStatus(.notFound, message), details: .reason(.unknownType))
         }

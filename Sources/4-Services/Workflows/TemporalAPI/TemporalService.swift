@@ -87,15 +87,19 @@ package struct TemporalService: NamespaceService {
                 begin(start, for: call, completion: completion)
             }
         }
-        if let declarers = workflows.declarers, start.request.taskQueue?.name == Execution.functionQueue,
+        guard start.request.taskQueue?.name == Execution.functionQueue else {
+            return dispatcher.propose(.start(start), in: namespace, by: call.principal, completion: completion)
+        }
+        if let declarers = workflows.declarers,
             declarers.delaysStart(
                 of: start.request.workflowType.name, in: namespace,
                 again: { begin(start, for: call, completion: completion) })
         {
             return
         }
-        guard let start = withFunction(start, call) else { return }
-        dispatcher.propose(.start(start), in: namespace, by: call.principal, completion: completion)
+        addFunction(to: start, for: call) {
+            dispatcher.propose(.start($0), in: namespace, by: call.principal, completion: completion)
+        }
     }
 
     package func prepared(_ request: Temporal.StartWorkflowExecutionRequest) -> Temporal.StartWorkflowExecutionRequest {

@@ -113,11 +113,7 @@ extension Exercise {
         deployment: [UInt8] = [], key: String = "",
         _ decide: @escaping (_ id: String, WorkflowTask) throws -> Temporal.RespondWorkflowTaskCompletedRequest
     ) {
-        var poll = Temporal.PollWorkflowTaskQueueRequest(
-            namespace: namespace, taskQueue: .init(name: name, kind: .normal), identity: name,
-            deploymentOptions: deployment)
-        poll.workerInstanceKey = key
-        serve(poll) { [self] first in
+        serve(workflowPoll(name, by: name, key: key, deployment: deployment)) { [self] first in
             var task = first
             guard !task.taskToken.isEmpty else { return }
             guard !task.isEviction else {
@@ -157,9 +153,7 @@ extension Exercise {
         on queue: String? = nil, rate: Double? = nil, deployment: [UInt8] = [],
         _ work: @escaping (ActivityTask) async throws -> Void
     ) {
-        var poll = Temporal.PollActivityTaskQueueRequest(
-            namespace: namespace, taskQueue: .init(name: queue ?? name, kind: .normal), deploymentOptions: deployment)
-        poll.taskQueueMetadata = rate.map { .init(maxTasksPerSecond: .init(value: $0)) }
+        let poll = activityPoll(queue ?? name, rate: rate, deployment: deployment)
         serve(poll) { if !$0.taskToken.isEmpty { try await work($0) } }
     }
 

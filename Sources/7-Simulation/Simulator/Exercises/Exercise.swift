@@ -87,7 +87,7 @@ final class Exercise {
     }
 
     func expect<Value: Equatable>(_ subject: String, _ found: Value, is predicted: Value) throws {
-        try require(found == predicted, "\(subject): found \(found), predicted \(predicted)")
+        try require(found == predicted, Difference(subject, found, predicted).description)
     }
 
     /// The host reports a wait that outlasts the recovery from all faults.

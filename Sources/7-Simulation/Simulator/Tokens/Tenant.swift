@@ -3,12 +3,13 @@ import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A namespace on a single node, with a client and a worker that are played by hand. Each workflow has a queue of its name.
-struct Tenant {
+struct Tenant: WorkerRequests {
     typealias WorkflowTask = Temporal.PollWorkflowTaskQueueResponse
 
     let name: String
     let node: SingleNode
 
+    var namespace: String { name }
     /// The type of its workflows and activities. No answer for another tenant has it.
     var secret: String { "secret-of-\(name)" }
 
@@ -26,16 +27,12 @@ struct Tenant {
                 workflowTaskTimeout: .init(seconds: 120), workflowStartDelay: delay))
     }
 
-    func task(_ queue: String) throws -> WorkflowTask {
-        try node.ask(Temporal.PollWorkflowTaskQueueRequest(namespace: name, taskQueue: .init(name: queue)))
-    }
+    func task(_ queue: String) throws -> WorkflowTask { try node.ask(workflowPoll(queue)) }
 
     /// Starts a workflow, and completes its first task with the commands.
     func begin(_ id: String, _ commands: [Temporal.Command.Attributes] = []) throws {
         try start(id)
-        var completion = try task(id).completion(commands)
-        completion.namespace = name
-        try node.ask(completion)
+        try node.ask(completion(of: task(id), commands))
     }
 
     func query(_ id: String, timeout: Nanoseconds? = nil) -> SingleNode.Call<Temporal.QueryWorkflowResponse> {
@@ -54,7 +51,7 @@ struct Tenant {
                         activityID: "\($0)", activityType: .init(name: secret), startToCloseTimeout: .init(seconds: 600)
                     ))
             })
-        return try node.ask(Temporal.PollActivityTaskQueueRequest(namespace: name, taskQueue: .init(name: id)))
+        return try node.ask(activityPoll(id))
     }
 
     /// Begins a workflow with so many Nexus operations, and takes the first.

@@ -12,7 +12,7 @@ struct ActivityReportDrill {
 
     func play() async throws {
         try await bench.start("owner")
-        for report: ActivityBench.Report in [.completed, .failed, .canceled] {
+        for report: HandPlayedWorker.Report in [.completed, .failed, .canceled] {
             let cancelsByID = client.pick(true, false)
             for byID in [true, false] {
                 try await end(by: report, byID: byID, cancels: report == .canceled || byID == cancelsByID)
@@ -40,22 +40,25 @@ struct ActivityReportDrill {
     private func expectEnd(_ predicted: (_ startedID: Int64) -> Temporal.HistoryEvent.Attributes) async throws {
         let events = try await bench.news(of: "owner")
         let startedID = events.first { $0.eventType == .activityTaskStarted }?.eventID ?? 0
-        try bench.match("the end", events.last?.attributes, is: predicted(startedID))
+        try client.expect("the end", events.last?.attributes, is: predicted(startedID))
     }
 
-    private func end(by report: ActivityBench.Report, byID: Bool, cancels: Bool) async throws {
+    private func end(by report: HandPlayedWorker.Report, byID: Bool, cancels: Bool) async throws {
         let id = try await schedule()
-        let task = try await bench.take(from: "queue-1")
-        if report == .canceled { try await bench.report(.canceled, task, [], byID: byID, gets: .invalidArgument) }
+        let task = try await bench.worker.activityTask(from: "queue-1")
+        if report == .canceled {
+            try await bench.reporter.report(.canceled, task, [], byID: byID, gets: .invalidArgument)
+        }
         let cancelID = cancels ? try await cancel(id) : 0
-        try bench.match(
-            "the answer to a heartbeat", await bench.beat(task, [], byID: byID), is: .init(cancelRequested: cancels))
-        try bench.match(
+        try client.expect(
+            "the answer to a heartbeat", await bench.worker.beat(task, [], byID: byID),
+            is: .init(cancelRequested: cancels))
+        try client.expect(
             "the state", await client.describe("owner")?.pendingActivities.map(\.state),
             is: [cancels ? .cancelRequested : .started])
         let content = report == .failed ? bench.failure(cancels ? "Planned" : "Final1") : bench.payloads()
-        try await bench.report(report, task, content, byID: byID)
-        try await bench.report(report, task, content, byID: byID, gets: .notFound)
+        try await bench.reporter.report(report, task, content, byID: byID)
+        try await bench.reporter.report(report, task, content, byID: byID, gets: .notFound)
         try await expectEnd { started in
             switch report {
             case .completed:
@@ -76,11 +79,11 @@ struct ActivityReportDrill {
     /// Between attempts, only a result by id and a cancellation count.
     private func endUnstarted() async throws {
         var id = try await schedule()
-        let (task, result) = (try await bench.take(from: "queue-1"), bench.payloads())
-        try await bench.report(.failed, task, bench.failure())
-        try await bench.report(.failed, task, bench.failure(), byID: true, gets: .notFound)
-        try await bench.report(.completed, task, result, gets: .notFound)
-        try await bench.report(.completed, task, result, byID: true)
+        let (task, result) = (try await bench.worker.activityTask(from: "queue-1"), bench.payloads())
+        try await bench.reporter.report(.failed, task, bench.failure())
+        try await bench.reporter.report(.failed, task, bench.failure(), byID: true, gets: .notFound)
+        try await bench.reporter.report(.completed, task, result, gets: .notFound)
+        try await bench.reporter.report(.completed, task, result, byID: true)
         try await expectEnd {
             .activityTaskCompleted(result: result, scheduledEventID: id, startedEventID: $0, identity: "reporter")
         }
@@ -101,9 +104,11 @@ struct ActivityReportDrill {
     private func failWhilePaused() async throws {
         for isFinal in [true, false] {
             let id = try await schedule { $0.retryPolicy?.maximumAttempts = isFinal ? 5 : 1 }
-            let (task, failure) = (try await bench.take(from: "queue-1"), bench.failure(isFinal: isFinal))
+            let (task, failure) = (
+                try await bench.worker.activityTask(from: "queue-1"), bench.failure(isFinal: isFinal)
+            )
             try await pause()
-            try await bench.report(.failed, task, failure)
+            try await bench.reporter.report(.failed, task, failure)
             try await expectEnd {
                 .activityTaskFailed(
                     failure: failure, scheduledEventID: id, startedEventID: $0, identity: "reporter",
@@ -120,13 +125,13 @@ struct ActivityReportDrill {
         start.scheduleToCloseTimeout = .init(seconds: 1)
         try await client.send(start)
         try await client.send(Temporal.PauseActivityExecutionRequest(namespace: client.namespace, activityID: "a"))
-        let outcome = try await bench.poll(
+        let outcome = try await bench.worker.poll(
             Temporal.PollActivityExecutionRequest(namespace: client.namespace, activityID: "a")
         ) { $0.outcome != nil }.outcome
-        try bench.match("the retry state", outcome?.retryState, is: .timeout)
-        try bench.match("the status", await client.describeActivity("a")?.status, is: .timedOut)
+        try client.expect("the retry state", outcome?.retryState, is: .timeout)
+        try client.expect("the status", await client.describeActivity("a")?.status, is: .timedOut)
         try await client.send(
             Temporal.UnpauseActivityExecutionRequest(namespace: client.namespace, workflowID: "owner", activityID: "a"))
-        try bench.match("the events", await bench.news(of: "owner").map(\.eventType), is: [.activityTaskTimedOut])
+        try client.expect("the events", await bench.news(of: "owner").map(\.eventType), is: [.activityTaskTimedOut])
     }
 }

@@ -50,7 +50,7 @@ final class ControlledActivities {
 
     func take() async throws {
         let (model, worker, before) = (all[0], bench.unique("worker"), bench.milliseconds)
-        let task = try await bench.take(from: model.queue, by: worker)
+        let task = try await bench.worker.named(worker).activityTask(from: model.queue)
         let options = model.options.message
         var predicted = Exercise.ActivityTask(
             taskToken: task.taskToken, workflowNamespace: client.namespace, workflowType: .init(name: client.name),
@@ -68,7 +68,7 @@ final class ControlledActivities {
             predicted.workflowExecution = .init()
             predicted.activityRunID = run.runID
         }
-        try bench.match("the task", task, is: predicted)
+        try client.expect("the task", task, is: predicted)
         let earliest = (model.ended ?? model.scheduled)?.milliseconds ?? before
         let queued = task.currentAttemptScheduledTime?.milliseconds ?? 0
         try client.require(earliest <= queued && queued <= bench.milliseconds, "the attempt was scheduled at \(queued)")
@@ -81,8 +81,9 @@ final class ControlledActivities {
             activityPaused: all[0].pause != nil, activityReset: all[0].pendingReset != nil)
         for byID in [true, false].shuffled(using: &client.random) {
             all[0].details = bench.payloads()
-            try bench.match(
-                "the answer to a heartbeat", await bench.beat(all[0].task ?? .init(), all[0].details, byID: byID),
+            try client.expect(
+                "the answer to a heartbeat",
+                await bench.worker.beat(all[0].task ?? .init(), all[0].details, byID: byID),
                 is: predicted)
         }
         try await check("a heartbeat") { try bench.stamp("a heartbeat", $1.lastHeartbeatTime) }
@@ -90,7 +91,7 @@ final class ControlledActivities {
 
     func fail(withDetails: Bool = true) async throws {
         let (failure, details) = (bench.failure(), withDetails ? bench.payloads() : [])
-        try await bench.report(
+        try await bench.reporter.report(
             .failed, all[0].task ?? .init(), failure, details: details, byID: client.pick(true, false))
         // In a workflow, the attempt that a reset has interrupted counts as the first one.
         let beginsAnew = form == .standalone && all[0].pendingReset != nil
@@ -110,7 +111,8 @@ final class ControlledActivities {
             model.ended = try bench.stamp("a failure", found.lastAttemptCompleteTime)
             guard model.pause == nil, !beginsAnew else { return }
             model.due = bench.time(model.ended, plus: model.backoffSeconds)
-            try bench.match("the retry interval", found.currentRetryInterval, is: .init(seconds: model.backoffSeconds))
+            try client.expect(
+                "the retry interval", found.currentRetryInterval, is: .init(seconds: model.backoffSeconds))
         }
     }
 
@@ -212,7 +214,7 @@ final class ControlledActivities {
             for path in paths { model.options.set(path, to: number) }
             if model.due != nil, model.attempt > 1 { model.due = bench.time(model.ended, plus: model.backoffSeconds) }
         }
-        try bench.match("the answered options", plain(answer), is: all[selector.rawValue - 1].options.message)
+        try client.expect("the answered options", plain(answer), is: all[selector.rawValue - 1].options.message)
     }
 
     private func spelled(_ path: String) -> String {
@@ -257,7 +259,7 @@ final class ControlledActivities {
             info.currentRetryInterval = nil
             info.priority = info.priority ?? []
             info.activityOptions = plain(info.activityOptions)
-            try bench.match("activity \(info.activityID) after \(call) by \(selector)", info, is: all[index].info)
+            try client.expect("activity \(info.activityID) after \(call) by \(selector)", info, is: all[index].info)
         }
     }
 

@@ -22,7 +22,7 @@ final class DrilledEndpoint {
         endpoint = .init(
             version: 1, id: found.id, spec: spec, createdTime: found.createdTime ?? .init(),
             urlPrefix: "/nexus/endpoints/\(found.id)/services")
-        try bench.match("the new endpoint", found, is: endpoint)
+        try client.expect("the new endpoint", found, is: endpoint)
     }
 
     private var worker: Temporal.EndpointTarget.Worker {
@@ -38,7 +38,7 @@ final class DrilledEndpoint {
         endpoint.spec = spec
         endpoint.version += 1
         endpoint.lastModifiedTime = found?.lastModifiedTime ?? .init()
-        try bench.match("the changed endpoint", found, is: endpoint)
+        try client.expect("the changed endpoint", found, is: endpoint)
     }
 
     func delete() async throws {
@@ -49,7 +49,7 @@ final class DrilledEndpoint {
         let poll = Temporal.PollNexusTaskQueueRequest(
             namespace: worker.namespace, taskQueue: .init(name: worker.taskQueue))
         while inbox[operation] == nil {
-            let task = try await bench.poll(poll) { !$0.taskToken.isEmpty }
+            let task = try await bench.worker.poll(poll) { !$0.taskToken.isEmpty }
             let name =
                 switch task.request?.variant {
                 case .startOperation(let start): start.operation

@@ -75,7 +75,7 @@ final class DrilledOperation {
             nexusHeader: ["ticket": id], workflowTaskCompletedEventID: info.scheduledEventID - 1, requestID: requestID,
             endpointID: handler.endpoint.id,
             scheduleToStartTimeout: info.scheduleToStartTimeout, startToCloseTimeout: info.startToCloseTimeout)
-        try bench.match(
+        try client.expect(
             "the first event of \(id)", event.attributes, is: .nexusOperationScheduledEventAttributes(predicted))
     }
 
@@ -109,7 +109,7 @@ final class DrilledOperation {
                     service: command.service, operation: id, requestID: requestID, callback: "temporal://system",
                     payload: command.input, callbackHeader: start.callbackHeader, links: [link]))
         }
-        try bench.match("the task of \(id)", found, is: predicted)
+        try client.expect("the task of \(id)", found, is: predicted)
         return task.taskToken
     }
 
@@ -140,7 +140,8 @@ final class DrilledOperation {
         }
         let poll = Temporal.PollNexusOperationExecutionRequest(
             namespace: client.namespace, operationID: id, waitStage: .started)
-        try bench.match("the token of \(id)", await bench.poll(poll) { !$0.runID.isEmpty }.operationToken, is: token)
+        try client.expect(
+            "the token of \(id)", await bench.worker.poll(poll) { !$0.runID.isEmpty }.operationToken, is: token)
         info.lastAttemptCompleteTime = try await describe().lastAttemptCompleteTime
     }
 
@@ -210,9 +211,9 @@ final class DrilledOperation {
         _ status: Temporal.NexusOperationExecutionStatus, _ content: [UInt8]? = nil, links last: [[UInt8]] = []
     ) async throws -> (time: Temporal.Timestamp?, failure: Temporal.Failure?) {
         let end = isStandalone ? try await standaloneEnd() : try await endInHistory()
-        try bench.match("the status of \(id)", end.status, is: status)
-        if let content { try bench.match("the outcome of \(id)", end.content, is: content) }
-        try bench.match("the links of \(id)", end.links, is: links + last)
+        try client.expect("the status of \(id)", end.status, is: status)
+        if let content { try client.expect("the outcome of \(id)", end.content, is: content) }
+        try client.expect("the links of \(id)", end.links, is: links + last)
         return (end.time, try? Temporal.Failure(decoding: end.content))
     }
 
@@ -223,7 +224,7 @@ final class DrilledOperation {
     private func standaloneEnd() async throws -> End {
         let poll = Temporal.PollNexusOperationExecutionRequest(
             namespace: client.namespace, operationID: id, waitStage: .closed)
-        let outcome = try await bench.poll(poll) { $0.outcome != nil }.outcome
+        let outcome = try await bench.worker.poll(poll) { $0.outcome != nil }.outcome
         let found = try await describe()
         switch outcome {
         case .result(let content) where found.status == .completed,
@@ -254,7 +255,7 @@ final class DrilledOperation {
         let names = Temporal.NexusOperationFailureInfo(
             scheduledEventID: end.eventID, endpoint: command.endpoint, service: command.service, operation: id,
             operationID: info.operationID, operationToken: info.operationToken)
-        try bench.match("the failure of \(id)", failure.failureInfo, is: .nexusOperationExecutionFailureInfo(names))
+        try client.expect("the failure of \(id)", failure.failureInfo, is: .nexusOperationExecutionFailureInfo(names))
         return (end.status, failure.cause, links + event.links, event.eventTime)
     }
 
@@ -263,8 +264,8 @@ final class DrilledOperation {
         -> Temporal.HistoryEvent
     {
         let event = try await bench.news(of: id, count: 1)[0]
-        try bench.match("an event of \(id)", event.attributes, is: predicted)
-        try bench.match("the links of \(event.eventType)", event.links, is: links)
+        try client.expect("an event of \(id)", event.attributes, is: predicted)
+        try client.expect("the links of \(event.eventType)", event.links, is: links)
         return event
     }
 

@@ -29,14 +29,14 @@ struct NexusEndpointDrill {
         try await moved.cancel()
         try await moved.answerCancellation(.succeeded)
         try await refuse(handler.endpoint, takenName: first.name)
-        try bench.match(
+        try client.expect(
             "the endpoint", await client.send(Temporal.GetNexusEndpointRequest(id: first.id)).endpoint,
             is: handler.endpoint)
         try await expectList(others + handlers.map(\.endpoint))
 
         let waiting = try await DrilledOperation(at: handler)
         try await handlers.removeFirst().delete()
-        try bench.match(
+        try client.expect(
             "the failure without an endpoint", await waiting.expectEnd(.failed).failure?.failureInfo,
             is: .nexusHandlerFailureInfo(.init(type: "NOT_FOUND")))
         try await bench.start("handler", callbacks: [moved.callback])
@@ -55,7 +55,7 @@ struct NexusEndpointDrill {
     }
 
     private func expect(_ name: String, toName endpoints: [Temporal.Endpoint]) async throws {
-        try bench.match(
+        try client.expect(
             "the list of \(name)", await client.send(Temporal.ListNexusEndpointsRequest(name: name)),
             is: .init(endpoints: endpoints))
     }

@@ -39,7 +39,7 @@ struct NexusHTTPDrill {
             "operation-timeout": "500000ms",
         ]
         let request = try await server.expect("/api/bank/\(operation.id)", number: responses.count, fields)
-        try bench.match("the input", request.body, is: "[1]")
+        try client.expect("the input", request.body, is: "[1]")
         try client.require(request.query.contains("callback=http"), "a start has the query \(request.query)")
         return (operation, request)
     }
@@ -52,12 +52,12 @@ struct NexusHTTPDrill {
         for status: Temporal.NexusOperationExecutionStatus in [.failed, .canceled] {
             let response = OutsideResponse(
                 status: 424, fields: [("nexus-operation-state", "\(status)")], body: Array(#"{"message":"no"}"#.utf8))
-            try bench.match(
+            try client.expect(
                 "the message", await start(at: handler, response).0.expectEnd(status).failure?.message, is: "no")
         }
         for (status, type) in [(401, "UNAUTHENTICATED"), (403, "UNAUTHORIZED"), (404, "NOT_FOUND")] {
             let failure = try await start(at: handler, .init(status: status)).0.expectEnd(.failed).failure
-            try bench.match(
+            try client.expect(
                 "the error for \(status)", failure?.failureInfo, is: .nexusHandlerFailureInfo(.init(type: type)))
         }
     }

@@ -36,7 +36,7 @@ struct NexusOperationDrill {
             try await handler.answer(operation.take(), answer)
             let end = try await operation.expectEnd(status, content, links: status == .completed ? [link.encoded] : [])
             if status == .canceled {
-                try bench.match("the kind of a cancellation", end.failure?.failureInfo, is: .canceledFailureInfo([]))
+                try client.expect("the kind of a cancellation", end.failure?.failureInfo, is: .canceledFailureInfo([]))
             }
         }
     }
@@ -48,7 +48,7 @@ struct NexusOperationDrill {
             let operation = try await DrilledOperation(at: handler)
             let behavior: Temporal.NexusHandlerErrorRetryBehavior = type == "INTERNAL" ? .nonRetryable : .unspecified
             try await handler.refuse(operation.take(), type, behavior, isOld: client.pick(true, false))
-            try bench.match(
+            try client.expect(
                 "the handler's error", await operation.expectEnd(.failed).failure?.failureInfo,
                 is: .nexusHandlerFailureInfo(.init(type: type, retryBehavior: behavior)))
         }
@@ -95,9 +95,10 @@ struct NexusOperationDrill {
         for (operation, type) in cases {
             if operation === late { try await late.begin() }
             let end = try await operation.expectEnd(.timedOut)
-            try bench.match("the timeout", end.failure?.failureInfo, is: .timeoutFailureInfo(.init(timeoutType: type)))
+            try client.expect(
+                "the timeout", end.failure?.failureInfo, is: .timeoutFailureInfo(.init(timeoutType: type)))
             let begin = operation.info.lastAttemptCompleteTime ?? operation.info.scheduledTime
-            try bench.match("the seconds until \(type)", bench.span(from: begin, to: end.time)?.seconds, is: 1)
+            try client.expect("the seconds until \(type)", bench.span(from: begin, to: end.time)?.seconds, is: 1)
         }
         try await idle.delete()
     }
@@ -107,10 +108,10 @@ struct NexusOperationDrill {
         let operation = try await DrilledOperation(at: handler)
         _ = try await operation.take()
         try await client.sleep(milliseconds: 9_000)
-        try bench.match("an early failure", await operation.pending().lastAttemptFailure, is: [])
+        try client.expect("an early failure", await operation.pending().lastAttemptFailure, is: [])
         let second = try await handler.take(operation.id)
         let failure = try await Temporal.Failure(decoding: operation.pending().lastAttemptFailure)
-        try bench.match(
+        try client.expect(
             "the failure of a silent attempt", failure.failureInfo,
             is: .nexusHandlerFailureInfo(.init(type: "UPSTREAM_TIMEOUT")))
         try await handler.answer(second.taskToken, .syncSuccess(.init()))
@@ -171,10 +172,9 @@ struct NexusOperationDrill {
         for (commands, cause) in cases {
             let id = bench.unique("caller")
             try await bench.start(id)
-            let token = try await bench.workflowTask(id).taskToken
-            try await client.expectRefusal(
-                of: Temporal.RespondWorkflowTaskCompletedRequest(
-                    taskToken: token, commands: commands, namespace: client.namespace), with: .invalidArgument)
+            var completion = try await client.completion(of: bench.worker.workflowTask(from: id))
+            completion.commands = commands
+            try await client.expectRefusal(of: completion, with: .invalidArgument)
             let event = try await bench.news(of: id)[0]
             if case .workflowTaskFailedEventAttributes(let failed) = event.attributes, failed.cause == cause {
                 continue

@@ -53,13 +53,13 @@ struct PausedStepDrill {
     private func exhaust(_ step: inout Step, cause: String = "Outage", pauses: Bool = true) async throws {
         bench.forgetTime()
         for _ in 1...(step.paused.isSingleAttempt ? 1 : 2) {
-            step.task = try await bench.take(from: step.paused.activityID)
+            step.task = try await bench.worker.activityTask(from: step.paused.activityID)
             try bench.stamp("a hand-out", step.task.startedTime)
             step.paused.attemptCount += 1
-            try bench.match("the attempt", step.task.attempt, is: step.paused.attemptCount)
+            try client.expect("the attempt", step.task.attempt, is: step.paused.attemptCount)
             step.paused.failureMessage = bench.unique("failure")
             step.failure = bench.failure(cause, message: step.paused.failureMessage, isFinal: cause == "Final")
-            try await bench.report(.failed, step.task, step.failure)
+            try await bench.reporter.report(.failed, step.task, step.failure)
         }
         guard pauses else { return try await expectEnd(of: step, as: .activityTaskFailed) }
         let found = try await read(step)
@@ -72,7 +72,7 @@ struct PausedStepDrill {
         step.paused.isOutcomeUnknown = cause == "Aborted"
         step.paused.deadlineMilliseconds =
             (step.task.scheduledTime?.milliseconds ?? 0) + step.task.scheduleToCloseTimeout.milliseconds
-        try bench.match("the paused steps", found, is: .init(runUUID: step.runID, steps: [step.paused]))
+        try client.expect("the paused steps", found, is: .init(runUUID: step.runID, steps: [step.paused]))
     }
 
     private func answer(_ step: Step, _ word: String, _ result: StepResult? = nil) -> AnswerStepRequest {
@@ -82,7 +82,7 @@ struct PausedStepDrill {
     }
 
     private func expectEnd(of step: Step, as type: Temporal.EventType) async throws {
-        try bench.match("the end of \(step.paused)", await bench.news(of: step.owner).last?.eventType, is: type)
+        try client.expect("the end of \(step.paused)", await bench.news(of: step.owner).last?.eventType, is: type)
     }
 
     /// Without a result, the answer was `fail`.
@@ -96,7 +96,7 @@ struct PausedStepDrill {
                 result: Temporal.Payloads(payloads: [result]).encoded(), scheduledEventID: step.eventID,
                 startedEventID: events[0].eventID, identity: "ada")
         }
-        try bench.match("the answered step", events.last?.attributes, is: end)
+        try client.expect("the answered step", events.last?.attributes, is: end)
     }
 
     private func retry() async throws {
@@ -114,12 +114,12 @@ struct PausedStepDrill {
             try await client.expectRefusal(of: bad, with: .invalidArgument)
         }
         try await client.send(answer(step, "retry"))
-        try bench.match(
+        try client.expect(
             "the last attempt", await client.describe(step.owner)?.pendingActivities.first?.maximumAttempts, is: 4)
         try await exhaust(&step, cause: "Aborted")
         try await client.send(answer(first, "retry"))
         try await client.expectRefusal(of: answer(first, "fail"), with: .notFound)
-        try bench.match("the pause after old answers", await read(step).steps, is: [step.paused])
+        try client.expect("the pause after old answers", await read(step).steps, is: [step.paused])
         try await client.send(
             Temporal.UnpauseActivityExecutionRequest(namespace: namespace, workflowID: step.owner, activityID: id))
         try await exhaust(&step)
@@ -173,12 +173,12 @@ struct PausedStepDrill {
         var expiring = try await schedule(seconds: 1)
         try await exhaust(&expiring)
         let step = try await schedule(leaseMilliseconds: 500)
-        let task = try await bench.take(from: step.paused.activityID)
+        let task = try await bench.worker.activityTask(from: step.paused.activityID)
         try await client.sleep(milliseconds: 1_000)
         try await client.wait(for: "the pause after a timeout") {
             try await read(step).steps.contains { $0.isOutcomeUnknown && $0.cause.hasSuffix("timeout") }
         }
-        try await bench.report(.completed, task, bench.payloads())
+        try await bench.reporter.report(.completed, task, bench.payloads())
         try await expectEnd(of: step, as: .activityTaskCompleted)
         try await expectEnd(of: expiring, as: .activityTaskTimedOut)
     }
@@ -188,8 +188,8 @@ struct PausedStepDrill {
             try await schedule(attempts: 2), try await schedule(), try await schedule(attempts: 2, type: "ship"),
         ]
         for index in steps.indices { try await exhaust(&steps[index]) }
-        try bench.match("the runs in doubt", await client.list("WaitReason = 'StepInDoubt'"), is: [steps[1].owner])
-        try bench.match(
+        try client.expect("the runs in doubt", await client.list("WaitReason = 'StepInDoubt'"), is: [steps[1].owner])
+        try client.expect(
             "the runs that wait to ship",
             await client.list("WaitReason = 'StepPaused' AND WaitActivity = 'ship' AND WaitCause = 'Outage'"),
             is: [steps[2].owner])

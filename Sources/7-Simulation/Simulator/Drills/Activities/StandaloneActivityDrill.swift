@@ -58,9 +58,9 @@ struct StandaloneActivityDrill {
         try await client.waitForLaterTimestamp()
         let answer = try await client.send(start)
         let link = Temporal.Link(variant: .activity(.init(namespace: namespace, activityID: id, runID: answer.runID)))
-        try bench.match("the answer to a start", answer, is: .init(runID: answer.runID, started: true, link: link))
-        let task = try await bench.take(from: "queue-\(number)")
-        try bench.match("the header of the task", task.header, is: start.header)
+        try client.expect("the answer to a start", answer, is: .init(runID: answer.runID, started: true, link: link))
+        let task = try await bench.worker.activityTask(from: "queue-\(number)")
+        try client.expect("the header of the task", task.header, is: start.header)
         let begin = try bench.stamp("the start", task.scheduledTime)
         var info = Info(
             activityID: id, runID: answer.runID, activityType: start.activityType, status: status,
@@ -74,7 +74,7 @@ struct StandaloneActivityDrill {
             priority: start.priority, searchAttributes: start.searchAttributes, header: start.header,
             userMetadata: start.userMetadata,
             links: start.links, totalHeartbeatCount: 1, executionTime: begin)
-        _ = try await bench.beat(task, info.heartbeatDetails, byID: client.pick(true, false))
+        _ = try await bench.worker.beat(task, info.heartbeatDetails, byID: client.pick(true, false))
         let outcome = try await end(&info, task)
         let found = try await describe(id)
         info.stateTransitionCount = found.stateTransitionCount
@@ -86,13 +86,13 @@ struct StandaloneActivityDrill {
             info.closeTime = try bench.stamp("the end", found.closeTime)
             info.executionDuration = bench.span(from: begin, to: info.closeTime)
             let poll = Temporal.PollActivityExecutionRequest(namespace: namespace, activityID: id)
-            try bench.match(
+            try client.expect(
                 "the outcome of \(id)", await client.send(poll), is: .init(runID: info.runID, outcome: outcome))
             try await client.expectRefusal(
                 of: Temporal.TerminateActivityExecutionRequest(namespace: namespace, activityID: id, requestID: "late"),
                 with: .failedPrecondition)
         }
-        try bench.match("a repeated start", await client.send(start), is: .init(runID: info.runID, link: link))
+        try client.expect("a repeated start", await client.send(start), is: .init(runID: info.runID, link: link))
         for flag in 0..<4 {
             let found = try await client.send(
                 Temporal.DescribeActivityExecutionRequest(
@@ -104,7 +104,7 @@ struct StandaloneActivityDrill {
             if flag == 1 { predicted.outcome = outcome }
             if flag != 2 { predicted.info?.heartbeatDetails = [] }
             if flag != 3 { predicted.info?.lastFailure = [] }
-            try bench.match("the description of \(id) with flag \(flag)", found, is: predicted)
+            try client.expect("the description of \(id) with flag \(flag)", found, is: predicted)
         }
         return info
     }
@@ -118,12 +118,12 @@ struct StandaloneActivityDrill {
         var fields: [UInt8] = []
         switch info.status {
         case .completed:
-            try await bench.report(.completed, task, content, byID: byID)
+            try await bench.reporter.report(.completed, task, content, byID: byID)
             info.lastWorkerIdentity = "reporter"
             return .init(value: .result(content))
         case .failed:
             info.lastFailure = bench.failure(isFinal: true)
-            try await bench.report(.failed, task, info.lastFailure, byID: byID)
+            try await bench.reporter.report(.failed, task, info.lastFailure, byID: byID)
             info.lastWorkerIdentity = "reporter"
             return .init(value: .failure(info.lastFailure), retryState: .nonRetryableFailure)
         case .canceled:
@@ -133,10 +133,10 @@ struct StandaloneActivityDrill {
             cancel.requestID = "other"
             try await client.expectRefusal(of: cancel, with: .failedPrecondition)
             try await client.expectRefusal(of: pause, with: .failedPrecondition)
-            try bench.match(
-                "the answer to a heartbeat", await bench.beat(task, info.heartbeatDetails, byID: byID),
+            try client.expect(
+                "the answer to a heartbeat", await bench.worker.beat(task, info.heartbeatDetails, byID: byID),
                 is: .init(cancelRequested: true))
-            try await bench.report(.canceled, task, content, byID: byID)
+            try await bench.reporter.report(.canceled, task, content, byID: byID)
             info.totalHeartbeatCount += 1
             info.canceledReason = cancel.reason
             fields.appendField(CanceledFailureField.details, content)
@@ -151,14 +151,14 @@ struct StandaloneActivityDrill {
                     Temporal.TerminateActivityExecutionRequest(
                         namespace: namespace, activityID: id, identity: "ada", requestID: "end", reason: "harmful"))
             }
-            try await bench.report(.completed, task, content, gets: .notFound)
+            try await bench.reporter.report(.completed, task, content, gets: .notFound)
             fields.appendField(TerminatedFailureField.identity, "ada".utf8)
             return .init(
                 value: .failure(
                     Temporal.Failure(message: "harmful", failureInfo: .terminatedFailureInfo(fields)).encoded()))
         case .paused:
             info.lastFailure = bench.failure()
-            try await bench.report(.failed, task, info.lastFailure, byID: byID)
+            try await bench.reporter.report(.failed, task, info.lastFailure, byID: byID)
             try await client.send(pause)
             info.attempt = 2
             info.runState = .paused
@@ -193,7 +193,7 @@ struct StandaloneActivityDrill {
                 return (page.executions, page.nextPageToken)
             }
             let count = Temporal.CountActivityExecutionsRequest(namespace: namespace, query: query)
-            try bench.match("the count of [\(query)]", await client.send(count).count, is: Int64(predicted.count))
+            try client.expect("the count of [\(query)]", await client.send(count).count, is: Int64(predicted.count))
         }
     }
 
@@ -209,7 +209,8 @@ struct StandaloneActivityDrill {
             try await client.expectRefusal(of: start, with: .alreadyExists)
         }
         try client.require(await client.send(start).started, "\(id) does not start again")
-        try bench.match("the earlier run", await client.describeActivity(id, runID: old.runID)?.status, is: old.status)
+        try client.expect(
+            "the earlier run", await client.describeActivity(id, runID: old.runID)?.status, is: old.status)
         try await client.expectRefusal(
             of: Temporal.RequestCancelActivityExecutionRequest(namespace: namespace, activityID: id, runID: old.runID),
             with: .failedPrecondition)
@@ -218,9 +219,9 @@ struct StandaloneActivityDrill {
             with: .failedPrecondition)
         try await client.send(
             Temporal.DeleteActivityExecutionRequest(namespace: namespace, activityID: id, runID: old.runID))
-        try bench.match("the deleted run", await client.describeActivity(id, runID: old.runID), is: nil)
+        try client.expect("the deleted run", await client.describeActivity(id, runID: old.runID), is: nil)
         try await client.send(Temporal.RequestCancelActivityExecutionRequest(namespace: namespace, activityID: id))
-        try bench.match("a run that no worker had", await describe(id).status, is: .canceled)
+        try client.expect("a run that no worker had", await describe(id).status, is: .canceled)
     }
 
     private func join(_ open: Info) async throws {
@@ -235,19 +236,19 @@ struct StandaloneActivityDrill {
             start.completionCallbacks = [.init(nexus: .init(url: "temporal://system"))]
             start.idConflictPolicy = .useExisting
             start.onConflictOptions = options
-            for _ in 1...2 { try bench.match("the joined run", await client.send(start).runID, is: open.runID) }
+            for _ in 1...2 { try client.expect("the joined run", await client.send(start).runID, is: open.runID) }
             if options.attachLinks { links += start.links }
             if options.attachCompletionCallbacks { callbackIDs.append(start.requestID) }
             start.idConflictPolicy = client.pick(.fail, .unspecified)
             start.onConflictOptions = nil
-            try bench.match(
+            try client.expect(
                 "whether the request id is known", await client.send(start, unless: .alreadyExists) != nil,
                 is: options.attachRequestID)
         }
         let found = try await client.send(
             Temporal.DescribeActivityExecutionRequest(namespace: namespace, activityID: open.activityID))
-        try bench.match("the links", found.info?.links, is: links)
-        try bench.match("the callbacks", found.callbacks.compactMap { $0.info?.requestID }, is: callbackIDs)
+        try client.expect("the links", found.info?.links, is: links)
+        try client.expect("the callbacks", found.callbacks.compactMap { $0.info?.requestID }, is: callbackIDs)
     }
 
     /// The timeouts count from the end of the delay, which only a change of the delay moves.
@@ -264,7 +265,7 @@ struct StandaloneActivityDrill {
             ]
             .map { bench.span(from: info.scheduleTime, to: $0) }
             for span in spans + [info.startDelay] {
-                try bench.match("the delay after \(type(of: call))", span, is: .init(seconds: seconds))
+                try client.expect("the delay after \(type(of: call))", span, is: .init(seconds: seconds))
             }
         }
         func update(_ seconds: Int64) -> Temporal.UpdateActivityExecutionOptionsRequest {
@@ -285,7 +286,7 @@ struct StandaloneActivityDrill {
             after: Temporal.UpdateActivityExecutionOptionsRequest(
                 namespace: namespace, activityID: id, restoreOriginal: true))
         try await client.send(update(0))
-        let task = try await bench.take(from: "queue-8")
+        let task = try await bench.worker.activityTask(from: "queue-8")
         try await client.expectRefusal(of: update(100), with: .failedPrecondition)
         var watch = Temporal.DescribeActivityExecutionRequest(
             namespace: namespace, activityID: id, runID: task.activityRunID)
@@ -294,6 +295,7 @@ struct StandaloneActivityDrill {
             try await client.sleep(milliseconds: 100)
             try await client.complete(task)
         }
-        try bench.match("the awaited change", await bench.poll(watch) { $0.info != nil }.info?.status, is: .completed)
+        try client.expect(
+            "the awaited change", await bench.worker.poll(watch) { $0.info != nil }.info?.status, is: .completed)
     }
 }

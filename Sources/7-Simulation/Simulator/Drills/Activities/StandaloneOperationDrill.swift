@@ -83,7 +83,7 @@ struct StandaloneOperationDrill {
             info.executionDuration = bench.span(from: begin, to: info.closeTime)
             progress.outcome = status == .completed ? .result(content) : .failure(content)
         }
-        try bench.match(
+        try client.expect(
             "the poll of \(id)",
             await client.send(
                 Temporal.PollNexusOperationExecutionRequest(namespace: namespace, operationID: id, waitStage: .started)),
@@ -99,9 +99,9 @@ struct StandaloneOperationDrill {
             } else if !hasInput {
                 predicted.outcome = status == .completed ? .result(content) : .failure(content)
             }
-            try bench.match("the description of \(id)", found, is: predicted)
+            try client.expect("the description of \(id)", found, is: predicted)
         }
-        try bench.match("a repeated start", await client.send(start), is: .init(runID: runID))
+        try client.expect("a repeated start", await client.send(start), is: .init(runID: runID))
         return info
     }
 
@@ -171,7 +171,7 @@ struct StandaloneOperationDrill {
                 return (page.operations, page.nextPageToken)
             }
             let count = Temporal.CountNexusOperationExecutionsRequest(namespace: namespace, query: query)
-            try bench.match("the count of [\(query)]", await client.send(count).count, is: Int64(predicted.count))
+            try client.expect("the count of [\(query)]", await client.send(count).count, is: Int64(predicted.count))
         }
     }
 
@@ -196,11 +196,11 @@ struct StandaloneOperationDrill {
                 namespace: namespace, operationID: id, runID: old.runID), with: .failedPrecondition)
         try await client.send(
             Temporal.DeleteNexusOperationExecutionRequest(namespace: namespace, operationID: id, runID: old.runID))
-        try bench.match("the deleted run", await describe(id, runID: old.runID), is: nil)
+        try client.expect("the deleted run", await describe(id, runID: old.runID), is: nil)
         start.requestID = "rival"
         start.idConflictPolicy = client.pick(.fail, .unspecified)
         try await client.expectRefusal(of: start, with: .alreadyExists)
         start.idConflictPolicy = .useExisting
-        try bench.match("the joined run", await client.send(start), is: .init(runID: new.runID))
+        try client.expect("the joined run", await client.send(start), is: .init(runID: new.runID))
     }
 }

@@ -75,7 +75,7 @@ struct WebhookDrill {
         var activity = ActivityForecast("job", type: "work", number: 1).start(in: client.namespace)
         activity.completionCallbacks = [callback("job")]
         try await client.send(activity)
-        try await client.complete(bench.take(from: "queue-1"), with: "bytes")
+        try await client.complete(bench.worker.activityTask(from: "queue-1"), with: "bytes")
         try await expect("job", "succeeded", type: "application/octet-stream", body: "bytes")
         try await expect("overdue", "failed")
     }
@@ -96,7 +96,7 @@ struct WebhookDrill {
                 namespace: client.namespace, workflowExecution: .init(workflowID: "updated"),
                 waitPolicy: .init(lifecycleStage: .accepted), request: request)
             client.spawn { try await client.send(update) }
-            let task = try await bench.workflowTask("updated")
+            let task = try await bench.worker.workflowTask(from: "updated")
             var bodies = [
                 (
                     "Acceptance",
@@ -117,21 +117,19 @@ struct WebhookDrill {
                     id: "\(id)/\(type)", protocolInstanceID: id,
                     body: .init(typeUrl: "type.googleapis.com/temporal.api.update.v1.\(type)", value: body))
             }
-            try await client.send(
-                Temporal.RespondWorkflowTaskCompletedRequest(
-                    taskToken: task.taskToken, namespace: client.namespace, messages: messages))
+            try await bench.worker.complete(task) { $0.messages = messages }
         }
         try await expect("done", "succeeded", type: "application/octet-stream", body: "new")
         try await expect("broken", "failed", body: "declined")
         let found = try await settled("updated")
-        try bench.match(
+        try client.expect(
             "the callbacks of updates", found.map(\.state), is: [.standby, .standby, .succeeded, .succeeded])
-        try bench.match(
+        try client.expect(
             "the trigger", found.last?.trigger?.variant,
             is: .updateWorkflowExecutionCompleted(.init(updateID: "broken")))
         try await bench.decide("updated", [.continueAsNewWorkflowExecutionCommandAttributes(.init())], wakes: true)
         try await expect("open", "failed")
-        try bench.match(
+        try client.expect(
             "the callbacks of the next run", await settled("updated").map(\.callback), is: [callback("updated")])
         try await client.terminate("updated")
         try await expect("updated", "failed")
@@ -162,13 +160,13 @@ struct WebhookDrill {
                 lastAttemptCompleteTime: end, lastAttemptFailure: failure,
                 nextAttemptScheduleTime: seconds == 0 ? nil : bench.time(end, plus: seconds), requestID: "start-retried"
             )
-            try bench.match("the callback after \(response)", found[index], is: predicted)
-            try bench.match("the success of \(response)", failure.isEmpty, is: state == .succeeded)
+            try client.expect("the callback after \(response)", found[index], is: predicted)
+            try client.expect("the success of \(response)", failure.isEmpty, is: state == .succeeded)
         }
         try await client.sleep(milliseconds: 1_000)
         for index in cases.indices { try await server.expect("/\(index)", number: cases[index].seconds == 1 ? 2 : 1) }
         let states: [Temporal.CallbackState] = cases.map { $0.seconds == 1 ? .succeeded : $0.state }
-        try bench.match("the retried callbacks", await settled("retried").map(\.state), is: states)
+        try client.expect("the retried callbacks", await settled("retried").map(\.state), is: states)
     }
 
     /// Two runs have a callback to each of two servers, which refuse all of them.
@@ -201,14 +199,15 @@ struct WebhookDrill {
                 request.pageToken = page.nextPageToken
                 return page.nextPageToken.isEmpty
             }
-            try bench.match("the count of \(request)", count, is: UInt64(changed.count))
+            try client.expect("the count of \(request)", count, is: UInt64(changed.count))
             for index in changed where !request.dismisses { counts[index] += 1 }
             var found: [Int] = []
             for id in ["a", "b"] {
-                try bench.match("the attempts since the last resend", await settled(id).map(\.attempt), is: [1, 1, 1])
+                try client.expect(
+                    "the attempts since the last resend", await settled(id).map(\.attempt), is: [1, 1, 1])
                 for receiver in [server, other] { found.append(receiver.requests["/" + id]?.count ?? 0) }
             }
-            try bench.match("the requests after \(request)", found, is: counts)
+            try client.expect("the requests after \(request)", found, is: counts)
         }
         try await server.expect("/delivered", number: 2)
         try await client.expectRefusal(

@@ -24,13 +24,14 @@ struct ColdRunDrill {
             )] = []
         for (number, id) in ["a/b", "a", "a", "a"].enumerated() {
             let run = try await runs.start(id)
-            try await runs.decide(
+            try await runs.worker.decide(
                 id,
                 [
                     .modifyWorkflowPropertiesCommandAttributes(.init(upsertedMemo: PortableRuns.memo("\(number)"))),
                     ends[number % 2],
                 ])
-            ended.append((run, try await runs.events(of: run), try await client.describe(id)))
+            ended.append(
+                (run, try await client.events(of: run.workflowID, runID: run.runID), try await client.describe(id)))
             try await client.sleep(milliseconds: 20)
         }
         var newest = Temporal.GetWorkflowExecutionHistoryRequest(
@@ -41,12 +42,15 @@ struct ColdRunDrill {
         )
         try await client.wait(for: "the export", calmSeconds: 60) { try await client.send(newest).archived }
         for (run, events, description) in ended.shuffled(using: &client.random) {
-            try runs.compare("a cold history", await runs.events(of: run, pageSize: client.pick(2, 3, 5)), events)
-            try runs.compare("a cold description", await client.describe(run.workflowID, runID: run.runID), description)
+            try client.expect(
+                "a cold history",
+                await client.events(of: run.workflowID, runID: run.runID, pageSize: client.pick(2, 3, 5)), is: events)
+            try client.expect(
+                "a cold description", await client.describe(run.workflowID, runID: run.runID), is: description)
         }
-        try runs.compare("the newest cold run", await client.describe("a"), ended[3].description)
-        try runs.compare(
-            "its end", Temporal.events(of: await client.send(newest).history), Array(ended[3].events.suffix(1)))
+        try client.expect("the newest cold run", await client.describe("a"), is: ended[3].description)
+        try client.expect(
+            "its end", Temporal.events(of: await client.send(newest).history), is: Array(ended[3].events.suffix(1)))
         try client.require(await client.describe("a/") == nil, "a part of an id finds a cold run")
         try client.require(
             await client.describe("a", runID: ended[0].run.runID) == nil, "another workflow's run is found")

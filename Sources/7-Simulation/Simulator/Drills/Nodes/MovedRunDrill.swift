@@ -30,9 +30,10 @@ struct MovedRunDrill {
         let copies = try await runs.export()
         for run in moved {
             let copy = copies.first { $0.runID == run.runID } ?? TransferredRun()
-            try runs.compare(
-                "the history of \(run.workflowID)", Temporal.events(of: copy.history), Temporal.events(of: run.history))
-            try runs.compare("the description of \(run.workflowID)", description(of: copy), description(of: run))
+            try client.expect(
+                "the history of \(run.workflowID)", Temporal.events(of: copy.history),
+                is: Temporal.events(of: run.history))
+            try client.expect("the description of \(run.workflowID)", description(of: copy), is: description(of: run))
         }
         try await client.send(UpdateImportRequest(namespace: client.name, epoch: epoch, phase: .releasing))
         try await client.wait(for: "the held runs", toBe: []) { try await runs.held() }
@@ -66,9 +67,7 @@ struct MovedRunDrill {
     }
 
     private func attempt(_ id: String) async throws -> Exercise.ActivityTask {
-        try await client.send(
-            Temporal.PollActivityTaskQueueRequest(
-                namespace: client.name, taskQueue: .init(name: id, kind: .normal), identity: "at-\(id)"))
+        try await runs.worker.named("at-\(id)").activityTask(from: id)
     }
 
     private func makeFamily() async throws {
@@ -81,8 +80,9 @@ struct MovedRunDrill {
                     workflowID: "child", workflowType: .init(name: "small"), taskQueue: .init(name: "child"),
                     parentClosePolicy: .requestCancel)),
         ]
-        try await runs.decide("parent", ["queued", "waiting", "again", "started", "paused"].map(activity) + others)
-        try await runs.decide("child", [])
+        try await runs.worker.decide(
+            "parent", ["queued", "waiting", "again", "started", "paused"].map(activity) + others)
+        try await runs.worker.decide("child", [])
         for id in ["waiting", "again", "started"] {
             let task = try await attempt(id)
             _ = try await client.heartbeat(task)
@@ -106,15 +106,16 @@ struct MovedRunDrill {
             $0.retryPolicy = .init(initialInterval: .init(milliseconds: 1), maximumAttempts: 3)
         }
         try await failRun()
-        try await runs.decide("retried", [])
+        try await runs.worker.decide("retried", [])
         try await runs.start("busy")
-        _ = try await runs.task(of: "busy")
+        _ = try await runs.worker.workflowTask(from: "busy")
         try await client.signal("busy", "buffered")
     }
 
     private func failRun() async throws {
         let failure = Temporal.Failure(message: "planned", failureInfo: .applicationFailureInfo(.init()))
-        try await runs.decide("retried", [.failWorkflowExecutionCommandAttributes(.init(failure: failure.encoded()))])
+        try await runs.worker.decide(
+            "retried", [.failWorkflowExecutionCommandAttributes(.init(failure: failure.encoded()))])
     }
 
     private func hold() async throws -> [TransferredRun] {
@@ -170,20 +171,20 @@ struct MovedRunDrill {
         try await client.send(
             Temporal.RespondActivityTaskCompletedByIdRequest(
                 namespace: client.name, workflowID: "parent", activityID: "started"))
-        try await runs.decide("parent", [.cancelTimerCommandAttributes(.init(timerID: "long"))])
+        try await runs.worker.decide("parent", [.cancelTimerCommandAttributes(.init(timerID: "long"))])
         try await client.terminate("child")
-        try await runs.decide("parent", [])
-        let news = try await runs.events(of: .init(workflowID: "parent")).map(\.eventType)
+        try await runs.worker.decide("parent", [])
+        let news = try await client.events(of: "parent").map(\.eventType)
         try client.require(news.contains(.childWorkflowExecutionTerminated), "the parent has the events \(news)")
-        try await runs.decide("busy", [])
-        let signals = try await runs.events(of: .init(workflowID: "busy")).compactMap(\.signalName)
+        try await runs.worker.decide("busy", [])
+        let signals = try await client.events(of: "busy").compactMap(\.signalName)
         try client.expect("the signals", signals, is: ["buffered"])
     }
 
     /// The third attempt begins as the second did, and is the last.
     private func continueRetries() async throws {
         func start() async throws -> Temporal.WorkflowExecutionStartedEventAttributes {
-            let first = try await runs.events(of: .init(workflowID: "retried")).first
+            let first = try await client.events(of: "retried").first
             guard case .workflowExecutionStartedEventAttributes(let start)? = first?.attributes else { return .init() }
             return start
         }
@@ -194,6 +195,6 @@ struct MovedRunDrill {
         (predicted.attempt, predicted.continuedExecutionRunID) = (3, predicted.originalExecutionRunID)
         predicted.originalExecutionRunID = found.originalExecutionRunID
         predicted.firstWorkflowTaskBackoff = .init(milliseconds: 2)
-        try runs.compare("the start of the last attempt", found, predicted)
+        try client.expect("the start of the last attempt", found, is: predicted)
     }
 }

@@ -43,7 +43,7 @@ struct NodeConsole {
 
     /// Unlike `Exercise.expect`, it only throws, so that `eventually` can try again.
     func equal<Value: Equatable>(_ subject: String, _ found: Value, _ predicted: Value) throws {
-        if found != predicted { throw Mismatch(description: "\(subject): found \(found), predicted \(predicted)") }
+        if found != predicted { throw Mismatch(description: Difference(subject, found, predicted).description) }
     }
 
     func eventually(seconds: UInt64 = 30, _ check: () async throws -> Void) async throws {

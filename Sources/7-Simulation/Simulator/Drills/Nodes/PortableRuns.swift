@@ -9,6 +9,8 @@ import RaftoralTemporalMessages
 struct PortableRuns {
     let client: Exercise
 
+    var worker: HandPlayedWorker { HandPlayedWorker(client: client) }
+
     static func hours(_ count: Int64) -> Temporal.Duration { .init(milliseconds: count * 3_600_000) }
     static func memo(_ key: String) -> Temporal.Memo {
         .init(fields: [key: Temporal.Payload(data: Array(key.utf8)).encoded()])
@@ -29,30 +31,6 @@ struct PortableRuns {
             priority: Temporal.Priority(priorityKey: 2).encoded())
         change(&request)
         return .init(workflowID: id, runID: try await client.send(request).runID)
-    }
-
-    func task(of id: String) async throws -> Exercise.WorkflowTask {
-        try await client.send(
-            Temporal.PollWorkflowTaskQueueRequest(namespace: client.name, taskQueue: .init(name: id, kind: .normal)))
-    }
-
-    func decide(_ id: String, _ commands: [Temporal.Command.Attributes]) async throws {
-        let token = try await task(of: id).taskToken
-        try await client.send(
-            Temporal.RespondWorkflowTaskCompletedRequest(
-                taskToken: token, commands: commands.map { Temporal.Command(attributes: $0) }, namespace: client.name))
-    }
-
-    func events(of run: Temporal.WorkflowExecution, pageSize: Int32 = 0) async throws -> [Temporal.HistoryEvent] {
-        var request = Temporal.GetWorkflowExecutionHistoryRequest(
-            namespace: client.name, execution: run, maximumPageSize: pageSize)
-        var events: [Temporal.HistoryEvent] = []
-        repeat {
-            let page = try await client.send(request)
-            events += Temporal.events(of: page.history)
-            request.nextPageToken = page.nextPageToken
-        } while !request.nextPageToken.isEmpty
-        return events
     }
 
     func export(_ query: String = "", _ scope: ExportScope = .unspecified) async throws -> [TransferredRun] {
@@ -88,14 +66,5 @@ struct PortableRuns {
         try await client.wait(for: "the check of deleted runs", toBe: outcomes, calmSeconds: 70) {
             try await client.send(CheckRunsRequest(namespace: client.name, runs: runs)).results.map(\.outcome)
         }
-    }
-
-    /// Names the first field that differs, because a whole message is too long to read.
-    func compare<Value: Equatable>(_ subject: String, _ found: Value, _ predicted: Value) throws {
-        guard found != predicted else { return }
-        let (left, right) = ("\(found)", "\(predicted)")
-        let start = max(0, zip(left, right).prefix { $0 == $1 }.count - 150)
-        try client.report(
-            "\(subject): found …\(left.dropFirst(start).prefix(400)), predicted …\(right.dropFirst(start).prefix(400))")
     }
 }

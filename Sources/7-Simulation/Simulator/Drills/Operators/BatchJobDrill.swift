@@ -92,7 +92,8 @@ struct BatchJobDrill: OperatorDrill {
         try await client.sleep(milliseconds: 3_000)
         try await awaitJob("slow", .signalWorkflow, done: 2, failed: 1)
         for (id, count) in [("a", 2), ("late", 0), ("continued", 1), ("restarted", 0)] {
-            try client.expect("the signals of \(id)", await history(id).compactMap(\.signalName).count, is: count)
+            try client.expect(
+                "the signals of \(id)", await client.events(of: id).compactMap(\.signalName).count, is: count)
         }
         try await client.send(jobRequest("delete", .deletionOperation(.init(identity: "operator")), query: all))
         try await awaitJob("delete", .deleteWorkflow, query: all, done: 9)

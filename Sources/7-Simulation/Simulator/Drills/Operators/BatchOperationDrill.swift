@@ -37,8 +37,8 @@ struct BatchOperationDrill: OperatorDrill {
         ]
         for (number, job) in jobs.enumerated() { try await runJob("\(number)", job.0, job.1, on: "chosen") }
         try client.expect(
-            "the events", await history("chosen").dropFirst(2).compactMap(\.attributes), is: jobs.map(\.2))
-        try client.expect("the events of the bystander", await history("spared").count, is: 2)
+            "the events", await client.events(of: "chosen").dropFirst(2).compactMap(\.attributes), is: jobs.map(\.2))
+        try client.expect("the events of the bystander", await client.events(of: "spared").count, is: 2)
 
         // Failures do not stop a job. Neither a repeated entry of its list nor a repeated call acts twice.
         var request = jobRequest("mixed", jobs[0].0, on: ["chosen", "unknown", "spared", "spared"])
@@ -48,7 +48,7 @@ struct BatchOperationDrill: OperatorDrill {
         }
         request.reason = "another"
         try await client.expectRefusal(of: request, with: .alreadyExists)
-        try client.expect("the signals", await history("spared").compactMap(\.signalName), is: ["news"])
+        try client.expect("the signals", await client.events(of: "spared").compactMap(\.signalName), is: ["news"])
 
         let ended = try present("the run", await info("chosen").execution)
         try await start("chosen")
@@ -79,7 +79,7 @@ struct BatchOperationDrill: OperatorDrill {
             let runID = try await start(
                 id, "build one, signal x, build two, signal y, " + client.pick("build two", "return"))
             try await runJob(id, .resetOperation(reset), .resetWorkflow, on: id)
-            let events = try await history(id)
+            let events = try await client.events(of: id)
             try client.expect("the reset of \(id)", resets(in: events), is: ["\(row.point) \(runID) for \(id)"])
             try client.expect("the signals of \(id)", events.compactMap(\.signalName), is: row.signals)
             try client.expect(

@@ -84,7 +84,7 @@ struct FailureGroupDrill: OperatorDrill {
         let failure = Temporal.Failure(message: "wrapper", cause: cause.encoded()).encoded() + field(11, step)
         // Groups are ordered by time.
         try await client.sleep(milliseconds: 20)
-        try await decide(run.id, [.failWorkflowExecutionCommandAttributes(.init(failure: failure))])
+        try await worker.decide(run.id, [.failWorkflowExecutionCommandAttributes(.init(failure: failure))])
         return RunFailure(
             runID: runID, workflowID: run.id, step: run.step, cause: run.cause, failureMessage: run.message,
             hasUsedUpAttempts: run.isExhausted)

@@ -30,26 +30,10 @@ extension OperatorDrill {
         }
     }
 
-    func workflowTask(_ queue: String) async throws -> Exercise.WorkflowTask {
-        let poll = Temporal.PollWorkflowTaskQueueRequest(
-            namespace: namespace, taskQueue: .init(name: queue, kind: .normal), identity: "worker")
-        let task = try await client.call(poll, isPoll: true) { _ in true }.get()
-        return try present("a workflow task in \(queue)", task.taskToken.isEmpty ? nil : task)
-    }
+    var worker: HandPlayedWorker { HandPlayedWorker(client: client, identity: "worker", retriesErrors: false) }
 
     func attempt(_ id: String, _ step: String) async throws -> Exercise.ActivityTask {
-        let poll = Temporal.PollActivityTaskQueueRequest(
-            namespace: namespace, taskQueue: .init(name: "\(id)/\(step)", kind: .normal), identity: "worker")
-        let task = try await client.call(poll, isPoll: true) { _ in true }.get()
-        return try present("an attempt of \(step) in \(id)", task.taskToken.isEmpty ? nil : task)
-    }
-
-    func decide(_ queue: String, _ commands: [Temporal.Command.Attributes], build: String = "") async throws {
-        let token = try await workflowTask(queue).taskToken
-        try await client.send(
-            Temporal.RespondWorkflowTaskCompletedRequest(
-                taskToken: token, commands: commands.map { .init(attributes: $0) }, namespace: namespace,
-                workerVersionStamp: build.isEmpty ? nil : .init(buildID: build)))
+        try await worker.activityTask(from: "\(id)/\(step)")
     }
 
     func failure(of step: String, _ info: Temporal.ApplicationFailureInfo = .init(type: "Down")) -> [UInt8] {
@@ -59,35 +43,30 @@ extension OperatorDrill {
     private func make(_ move: String, _ names: [String], in id: String) async throws {
         let name = names.first ?? "code"
         func fail(_ info: Temporal.ApplicationFailureInfo) async throws {
-            let token = try await attempt(id, name).taskToken
-            try await client.send(
-                Temporal.RespondActivityTaskFailedRequest(
-                    taskToken: token, failure: failure(of: name, info), namespace: namespace,
-                    lastHeartbeatDetails: Temporal.payloads(text: "progress")))
+            try await worker.report(
+                .failed, attempt(id, name), failure(of: name, info), details: Temporal.payloads(text: "progress"))
         }
         func failTask(_ cause: Temporal.WorkflowTaskFailedCause, _ failure: [UInt8]) async throws {
-            let token = try await workflowTask(id).taskToken
-            try await client.send(
-                Temporal.RespondWorkflowTaskFailedRequest(
-                    taskToken: token, cause: cause, failure: failure, namespace: namespace))
+            try await worker.fail(worker.workflowTask(from: id), cause, failure)
         }
         switch move {
         case "child": try await make(name, Array(names.dropFirst()), in: id + "-child")
         // The workflow's code.
-        case "begin": try await decide(id, names.map { command(beginning: $0, in: id) })
-        case "build": try await decide(id, [], build: name)
+        case "begin": try await worker.decide(id, names.map { command(beginning: $0, in: id) })
+        case "build": try await worker.decide(id) { $0.workerVersionStamp = .init(buildID: name) }
         case "return":
-            try await decide(
+            try await worker.decide(
                 id, [.completeWorkflowExecutionCommandAttributes(.init(result: Temporal.payloads(text: name)))])
-        case "raise": try await decide(id, [.failWorkflowExecutionCommandAttributes(.init(failure: failure(of: name)))])
+        case "raise":
+            try await worker.decide(id, [.failWorkflowExecutionCommandAttributes(.init(failure: failure(of: name)))])
         case "decline":
-            try await decide(
+            try await worker.decide(
                 id,
                 [.failWorkflowExecutionCommandAttributes(.init(failure: failure(of: name, .init(nonRetryable: true))))])
-        case "continue": try await decide(id, [.continueAsNewWorkflowExecutionCommandAttributes(.init())])
+        case "continue": try await worker.decide(id, [.continueAsNewWorkflowExecutionCommandAttributes(.init())])
         case "cancelFirst":
-            try await decide(id, [.requestCancelActivityTaskCommandAttributes(.init(scheduledEventID: 5))])
-        case "hang": _ = try await workflowTask(id)
+            try await worker.decide(id, [.requestCancelActivityTaskCommandAttributes(.init(scheduledEventID: 5))])
+        case "hang": _ = try await worker.workflowTask(from: id)
         case "crash": try await failTask(.workflowWorkerUnhandledFailure, failure(of: name, .init(type: "Bug")))
         case "overflow": try await failTask(.grpcMessageTooLarge, [])
         case "diverge":
@@ -96,9 +75,7 @@ extension OperatorDrill {
                 Temporal.Failure(message: "[TMPRL1100] type of scheduled event '\(name)'").encoded())
         // An attempt of an activity. Without a delay of its own, a failure ends the activity.
         case "take": _ = try await attempt(id, name)
-        case "complete":
-            let token = try await attempt(id, name).taskToken
-            try await client.send(Temporal.RespondActivityTaskCompletedRequest(taskToken: token, namespace: namespace))
+        case "complete": try await worker.report(.completed, attempt(id, name))
         case "fail": try await fail(.init(type: "Down"))
         case "refuse": try await fail(.init(type: "Declined", nonRetryable: true))
         case "retry": try await fail(.init(type: "Down", nextRetryDelay: .init(milliseconds: 1)))

@@ -38,18 +38,6 @@ extension OperatorDrill {
         }
     }
 
-    func history(_ id: String) async throws -> [Temporal.HistoryEvent] {
-        var request = Temporal.GetWorkflowExecutionHistoryRequest(
-            namespace: namespace, execution: .init(workflowID: id))
-        var events: [Temporal.HistoryEvent] = []
-        repeat {
-            let page = try await client.send(request)
-            events += Temporal.events(of: page.history)
-            request.nextPageToken = page.nextPageToken
-        } while !request.nextPageToken.isEmpty && events.count < 100
-        return events
-    }
-
     func startEvent(in events: [Temporal.HistoryEvent]) throws -> Temporal.WorkflowExecutionStartedEventAttributes {
         if case .workflowExecutionStartedEventAttributes(let start)? = events.first?.attributes { return start }
         return try present("the first event", nil)

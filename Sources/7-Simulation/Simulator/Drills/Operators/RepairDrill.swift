@@ -27,7 +27,7 @@ struct RepairDrill: OperatorDrill {
         repair.requestID = "second"
         try await client.expectRefusal(of: repair, with: .failedPrecondition)
         try client.require(
-            resets(in: await history("order")).last?.hasSuffix("\(runID) fixed") == true,
+            resets(in: await client.events(of: "order")).last?.hasSuffix("\(runID) fixed") == true,
             "the repair lacks its base or its reason")
         let task = try await attempt("order-child", "a")
         try client.expect(
@@ -40,7 +40,7 @@ struct RepairDrill: OperatorDrill {
         try await client.complete(task)
         try await tell("order", "child return, return")
         try client.require(
-            await history("order").contains { $0.eventType == .childWorkflowExecutionCompleted },
+            await client.events(of: "order").contains { $0.eventType == .childWorkflowExecutionCompleted },
             "the parent lacks the result")
         try await client.expectRefusal(
             of: RepairRunRequest(namespace: namespace, workflowID: "order", allowsRepeats: true),
@@ -188,8 +188,9 @@ struct RepairDrill: OperatorDrill {
                 jobID: "first", reason: "for first", identity: "operator"))
         try await awaitJob("first", .resetWorkflow)
         try client.expect(
-            "the reset to the last task", resets(in: await history("wanted")), is: ["8 \(wanted) for last"])
+            "the reset to the last task", resets(in: await client.events(of: "wanted")), is: ["8 \(wanted) for last"])
         try client.expect(
-            "the reset to the first task", resets(in: await history("dismissed")), is: ["4 \(dismissed) for first"])
+            "the reset to the first task", resets(in: await client.events(of: "dismissed")),
+            is: ["4 \(dismissed) for first"])
     }
 }

@@ -126,7 +126,7 @@ struct ScheduleEditDrill: OperatorDrill {
         let id =
             model.schedule?.policies?.keepOriginalWorkflowID == true
             ? action.workflowID : "\(action.workflowID)-\(time)"
-        let events = try await history(id)
+        let events = try await client.events(of: id)
         let start = try startEvent(in: events)
         let found = Temporal.NewWorkflowExecutionInfo(
             workflowID: action.workflowID, workflowType: start.workflowType, taskQueue: start.taskQueue,

@@ -33,7 +33,7 @@ struct ScheduleRunDrill: OperatorDrill {
             schedule.action?.startWorkflow?.workflowRunTimeout = ending.status == .timedOut ? .init(seconds: 1) : nil
             try await update(schedule)
             try await client.patchSchedule(.init(triggerImmediately: .init()), requestID: "")
-            let start = try startEvent(in: await history(client.name))
+            let start = try startEvent(in: await client.events(of: client.name))
             try client.expect(
                 "the last result in run \(count)", Temporal.text(of: start.lastCompletionResult), is: ending.result)
             try client.expect(
@@ -72,7 +72,7 @@ struct ScheduleRunDrill: OperatorDrill {
         try await expectActions([0, 1, 4], running: 4, waiting: 1, skipped: 3)
         try await trigger(7, .terminateOther)
         try await expectActions([0, 1, 4, 7], running: 7, waiting: 0, skipped: 4)
-        let ends = try await history(client.scheduledID(newYear + 4)).suffix(2).map(\.eventType)
+        let ends = try await client.events(of: client.scheduledID(newYear + 4)).suffix(2).map(\.eventType)
         try client.expect(
             "the last events", ends, is: [.workflowExecutionCancelRequested, .workflowExecutionTerminated])
         try await client.patchSchedule(.init(backfillRequest: [backfill(8, 13, .allowAll)]), requestID: "")

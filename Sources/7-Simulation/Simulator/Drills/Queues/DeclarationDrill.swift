@@ -76,7 +76,7 @@ struct DeclarationDrill: QueueDrill {
         try await serve([old, worker("other", 7, app: "other")], seconds: 35, "the values of two apps", [3, 3, 3])
         try await serve([empty, worker("other", 7, app: "other")], seconds: 40, "the second app's limit", [7, 0, 0])
         try await expectOverrides([])
-        try await expectRefusals(
+        try await client.expectRefusals(
             of: old,
             [
                 { $0.app = "" }, { $0.app = "other" }, { $0.limits[0].value = 0.5 }, { $0.limits[1].value = .nan },

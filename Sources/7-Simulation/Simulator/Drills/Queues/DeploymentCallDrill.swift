@@ -38,14 +38,14 @@ final class DeploymentCallDrill: QueueDrill {
         let request = Temporal.CreateWorkerDeploymentRequest(
             namespace: namespace, deploymentName: "shop", identity: "founder", requestID: "once")
         for _ in 1...2 { tokens.append(try await client.send(request).conflictToken) }
-        try await expectRefusals(of: request, with: .alreadyExists, [{ $0.requestID = "again" }])
-        try await expectRefusals(of: request, [{ $0.deploymentName = "a.b" }, { $0.deploymentName = "a:b" }])
+        try await client.expectRefusals(of: request, with: .alreadyExists, [{ $0.requestID = "again" }])
+        try await client.expectRefusals(of: request, [{ $0.deploymentName = "a.b" }, { $0.deploymentName = "a:b" }])
         try await check { ($0.createTime, $0.modifier) = ($0.now, "founder") }
         for build in shuffled(["a", "b"]) {
             let request = Temporal.CreateWorkerDeploymentVersionRequest(
                 namespace: namespace, deploymentVersion: version(build), identity: "builder", requestID: build)
             for _ in 1...2 { try await client.send(request) }
-            try await expectRefusals(of: request, with: .alreadyExists, [{ $0.requestID = "again" }])
+            try await client.expectRefusals(of: request, with: .alreadyExists, [{ $0.requestID = "again" }])
             try await check(build) { $0.add(build, by: "builder") }
         }
         try await join(["a"], of: "store")
@@ -86,14 +86,14 @@ final class DeploymentCallDrill: QueueDrill {
 
     private func refuse() async throws {
         let stale = tokens[tokens.count - 2]
-        try await expectRefusals(of: currentRequest, with: .failedPrecondition, [{ $0.conflictToken = stale }])
-        try await expectRefusals(
+        try await client.expectRefusals(of: currentRequest, with: .failedPrecondition, [{ $0.conflictToken = stale }])
+        try await client.expectRefusals(
             of: currentRequest, with: .notFound, [{ $0.buildID = "z" }, { $0.deploymentName = "z" }])
-        try await expectRefusals(of: currentRequest, [{ ($0.buildID, $0.version) = ("", "store.c") }])
-        try await expectRefusals(
+        try await client.expectRefusals(of: currentRequest, [{ ($0.buildID, $0.version) = ("", "store.c") }])
+        try await client.expectRefusals(
             of: rampRequest, with: .failedPrecondition, [{ $0.conflictToken = stale }, { $0.buildID = "a" }])
-        try await expectRefusals(of: rampRequest, with: .notFound, [{ $0.buildID = "z" }])
-        try await expectRefusals(of: rampRequest, [{ $0.percentage = 100.5 }, { $0.percentage = -1 }])
+        try await client.expectRefusals(of: rampRequest, with: .notFound, [{ $0.buildID = "z" }])
+        try await client.expectRefusals(of: rampRequest, [{ $0.percentage = 100.5 }, { $0.percentage = -1 }])
         for build in ["a", "b"] { try await client.expectRefusal(of: deletion(of: build), with: .failedPrecondition) }
     }
 
@@ -123,7 +123,8 @@ final class DeploymentCallDrill: QueueDrill {
                 namespace: namespace, deploymentName: "shop",
                 newManagerIdentity: manager == caller ? .self_(true) : .managerIdentity(manager), conflictToken: token,
                 identity: caller)
-            try await expectRefusals(of: request, with: .failedPrecondition, [{ $0.conflictToken = self.tokens[0] }])
+            try await client.expectRefusals(
+                of: request, with: .failedPrecondition, [{ $0.conflictToken = self.tokens[0] }])
             let found = try await client.send(request)
             try note(found.conflictToken)
             try client.expect("the former manager", found.previousManagerIdentity, is: model.manager)
@@ -204,7 +205,9 @@ final class DeploymentCallDrill: QueueDrill {
 
     private func expectList(_ names: [String]) async throws {
         for size: Int32 in [1, client.pick(2, 3, 4)] {
-            let found: [Temporal.ListWorkerDeploymentsResponse.WorkerDeploymentSummary] = try await pages(of: size) {
+            let found: [Temporal.ListWorkerDeploymentsResponse.WorkerDeploymentSummary] = try await client.pages(
+                of: size, areFull: true
+            ) {
                 let page = try await client.send(
                     Temporal.ListWorkerDeploymentsRequest(namespace: namespace, pageSize: size, nextPageToken: $0))
                 return (page.workerDeployments, page.nextPageToken)

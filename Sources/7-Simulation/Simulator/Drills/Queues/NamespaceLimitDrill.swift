@@ -26,7 +26,7 @@ struct NamespaceLimitDrill: QueueDrill {
         for (name, _, least, most) in shuffled(Self.ranges) {
             let request = SetNamespaceLimitsRequest(namespace: namespace, limits: [name: most])
             let below: Int64 = least == 1 ? -1 : least - 1
-            try await expectRefusals(of: request, [{ $0.limits[name] = most + 1 }, { $0.limits[name] = below }])
+            try await client.expectRefusals(of: request, [{ $0.limits[name] = most + 1 }, { $0.limits[name] = below }])
             try await client.send(request)
             model[name] = most
             try client.expect("the limits", await usage().limits, is: model)
@@ -60,10 +60,7 @@ struct NamespaceLimitDrill: QueueDrill {
             repeating: .recordMarkerCommandAttributes(.init(markerName: "m")), count: 100)
         for id in ["old", "new"] {
             let task = try await take(id, queue: id)
-            let answer = Temporal.RespondWorkflowTaskCompletedRequest(
-                taskToken: task.taskToken, commands: markers.map { Temporal.Command(attributes: $0) },
-                namespace: namespace)
-            try await client.send(answer, unless: .invalidArgument)
+            try await client.send(client.completion(of: task, markers), unless: .invalidArgument)
             try client.expect("the long run \(id)", await info(of: id).status, is: id == "old" ? .running : .terminated)
         }
         try await wake("old")

@@ -25,8 +25,7 @@ struct NamespaceRecordDrill: QueueDrill {
             try await client.sleep(milliseconds: 100)
             try await client.send(Temporal.DeleteNamespaceRequest(namespaceID: id))
         }
-        let waiting = Temporal.PollActivityTaskQueueRequest(namespace: namespace, taskQueue: .init(name: "main"))
-        let end = try await client.call(waiting, isPoll: true) { $0.code == .notFound }
+        let end = try await client.call(client.activityPoll("main"), isPoll: true) { $0.code == .notFound }
         try client.require((try? end.get()) == nil, "a poll outlasts its namespace")
         try await expectList([neighbor])
         try await client.expectRefusal(of: startRequest("late"), with: .notFound)
@@ -119,13 +118,13 @@ struct NamespaceRecordDrill: QueueDrill {
             model = model.merging(added) { $1 }.filter { !removed.contains($0.key) }
             try client.expect("the search attributes", await attributes(), is: model)
         }
-        try await expectRefusals(
+        try await client.expectRefusals(
             of: Temporal.AddSearchAttributesRequest(namespace: namespace),
             [
                 { $0.searchAttributes = ["C": .keyword] }, { $0.searchAttributes = ["G": .unspecified] },
                 { $0.searchAttributes = ["WorkflowId": .keyword] },
             ])
-        try await expectRefusals(
+        try await client.expectRefusals(
             of: startRequest("mistyped"),
             [{ $0.searchAttributes = .init(indexedFields: ["C": .init(text: "x", type: "Keyword")]) }])
     }
@@ -139,7 +138,7 @@ struct NamespaceRecordDrill: QueueDrill {
         } else {
             try await client.send(Temporal.DeprecateNamespaceRequest(namespace: namespace))
         }
-        try await expectRefusals(of: update, [{ $0.updateInfo?.state = .registered }])
+        try await client.expectRefusals(of: update, [{ $0.updateInfo?.state = .registered }])
         update.updateInfo = .init(description: "later")
         try client.expect("the state", await client.send(update).namespaceInfo?.state, is: .deprecated)
         try await client.expectRefusal(of: startRequest("late"), with: .failedPrecondition)
@@ -157,17 +156,17 @@ struct NamespaceRecordDrill: QueueDrill {
     private func refuse() async throws {
         let valid = Temporal.RegisterNamespaceRequest(namespace: "unused", workflowExecutionRetentionPeriod: patience)
         let short = Temporal.Duration(milliseconds: Int64(RetentionExercise.retentionMillisecondsMin - 1))
-        try await expectRefusals(of: valid, with: .alreadyExists, [{ $0.namespace = namespace }])
+        try await client.expectRefusals(of: valid, with: .alreadyExists, [{ $0.namespace = namespace }])
         for name in ["a b", "a@b", "a#b", "a\u{1}b", String(repeating: "x", count: 256)] {
-            try await expectRefusals(of: valid, [{ $0.namespace = name }])
+            try await client.expectRefusals(of: valid, [{ $0.namespace = name }])
         }
-        try await expectRefusals(
+        try await client.expectRefusals(
             of: valid,
             [
                 { $0.workflowExecutionRetentionPeriod = nil }, { $0.workflowExecutionRetentionPeriod = short },
                 { $0.activeClusterName = "elsewhere" }, { $0.visibilityArchivalState = .enabled },
             ])
-        try await expectRefusals(
+        try await client.expectRefusals(
             of: Temporal.UpdateNamespaceRequest(namespace: namespace),
             [
                 { $0.config = .init(workflowExecutionRetentionTtl: short) }, { $0.updateInfo = .init(state: .deleted) },
@@ -183,7 +182,7 @@ struct NamespaceRecordDrill: QueueDrill {
     private func expectList(_ predicted: [Description]) async throws {
         for size: Int32 in [1, 2] {
             try await client.wait(for: "the listed namespaces", toBe: predicted) {
-                let all: [Description] = try await pages(of: size) {
+                let all: [Description] = try await client.pages(of: size, areFull: true) {
                     let page = try await client.send(Temporal.ListNamespacesRequest(pageSize: size, nextPageToken: $0))
                     return (page.namespaces, page.nextPageToken)
                 }

@@ -129,17 +129,17 @@ struct QueueDescriptionDrill: QueueDrill {
         let options = workerOptions(build)?.encoded() ?? []
         switch type {
         case .workflow:
-            _ = try await poll(
+            _ = try await client.poll(
                 Temporal.PollWorkflowTaskQueueRequest(
                     namespace: namespace, taskQueue: queue, identity: worker, workerInstanceKey: key,
                     deploymentOptions: options))
         case .activity:
-            _ = try await poll(
+            _ = try await client.poll(
                 Temporal.PollActivityTaskQueueRequest(
                     namespace: namespace, taskQueue: queue, identity: worker, workerInstanceKey: key,
                     deploymentOptions: options))
         default:
-            _ = try await poll(
+            _ = try await client.poll(
                 Temporal.PollNexusTaskQueueRequest(
                     namespace: namespace, identity: worker, taskQueue: queue, workerInstanceKey: key,
                     deploymentOptions: options))

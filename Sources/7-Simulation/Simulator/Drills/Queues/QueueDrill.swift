@@ -21,30 +21,6 @@ extension QueueDrill {
 
     func shuffled<Value>(_ values: [Value]) -> [Value] { values.shuffled(using: &client.random) }
 
-    /// Each change spoils the request in another way.
-    func expectRefusals<Request: MethodRequest>(
-        of valid: Request, with code: GRPCCode = .invalidArgument, _ changes: [(inout Request) -> Void]
-    ) async throws {
-        for change in changes {
-            var request = valid
-            change(&request)
-            try client.require(await client.send(request, unless: code) == nil, "\(request) succeeds")
-        }
-    }
-
-    /// Reads a list to its end. Only the last page may be short.
-    func pages<Item>(of size: Int32, _ read: ([UInt8]) async throws -> ([Item], [UInt8])) async throws -> [Item] {
-        var items: [Item] = []
-        var token: [UInt8] = []
-        repeat {
-            let (page, next) = try await read(token)
-            try client.require(next.isEmpty ? page.count <= size : page.count == size, "a page of \(size) is \(page)")
-            items += page
-            token = next
-        } while !token.isEmpty && items.count < 100
-        return items
-    }
-
     // MARK: - Clients
 
     func startRequest(_ id: String, queue: String = "main") -> Temporal.StartWorkflowExecutionRequest {
@@ -95,17 +71,14 @@ extension QueueDrill {
 
     // MARK: - Workers
 
-    func poll<Request: MethodRequest>(_ request: Request, line: Int = 0) async throws -> Request.Answer {
-        try await client.call(request, line: line, isPoll: true) { _ in false }.get()
+    func worker(on build: String = "") -> HandPlayedWorker {
+        HandPlayedWorker(client: client, identity: "worker" + build, deployment: workerOptions(build)?.encoded() ?? [])
     }
 
     /// The next workflow task for this build has to be that of the run.
     @discardableResult
     func take(_ id: String, queue: String = "main", on build: String = "") async throws -> Exercise.WorkflowTask {
-        let task = try await poll(
-            Temporal.PollWorkflowTaskQueueRequest(
-                namespace: namespace, taskQueue: .init(name: queue), identity: "worker" + build,
-                deploymentOptions: workerOptions(build)?.encoded() ?? []))
+        let task = try await worker(on: build).workflowTask(from: queue)
         try client.expect("the next task of '\(queue)' on '\(build)'", task.workflowExecution?.workflowID, is: id)
         return task
     }
@@ -114,11 +87,7 @@ extension QueueDrill {
     func takeActivity(_ id: String, queue: String = "main", on build: String = "", rate: Double? = nil) async throws
         -> Exercise.ActivityTask
     {
-        let task = try await poll(
-            Temporal.PollActivityTaskQueueRequest(
-                namespace: namespace, taskQueue: .init(name: queue), identity: "worker" + build,
-                taskQueueMetadata: rate.map { .init(maxTasksPerSecond: .init(value: $0)) },
-                deploymentOptions: workerOptions(build)?.encoded() ?? []))
+        let task = try await worker(on: build).activityTask(from: queue, rate: rate)
         try client.expect("the next activity of '\(queue)' on '\(build)'", task.activityID, is: id)
         return task
     }
@@ -128,10 +97,7 @@ extension QueueDrill {
         _ task: Exercise.WorkflowTask, _ decisions: [Temporal.Command.Attributes] = [],
         as behavior: Temporal.VersioningBehavior = .unspecified
     ) async throws -> Temporal.RespondWorkflowTaskCompletedResponse {
-        try await client.send(
-            Temporal.RespondWorkflowTaskCompletedRequest(
-                taskToken: task.taskToken, commands: decisions.map { Temporal.Command(attributes: $0) },
-                namespace: namespace, versioningBehavior: behavior))
+        try await worker().complete(task, decisions) { $0.versioningBehavior = behavior }
     }
 
     func activity(
@@ -172,20 +138,8 @@ extension QueueDrill {
         return .failWorkflowExecutionCommandAttributes(.init(failure: failure.encoded()))
     }
 
-    func events(of id: String) async throws -> [Temporal.HistoryEvent] {
-        var request = Temporal.GetWorkflowExecutionHistoryRequest(
-            namespace: namespace, execution: .init(workflowID: id))
-        var events: [Temporal.HistoryEvent] = []
-        repeat {
-            let page = try await client.send(request)
-            events += Temporal.events(of: page.history)
-            request.nextPageToken = page.nextPageToken
-        } while !request.nextPageToken.isEmpty && events.count < 1_000
-        return events
-    }
-
     func optionUpdates(of id: String) async throws -> [Temporal.WorkflowExecutionOptionsUpdatedEventAttributes] {
-        try await events(of: id).compactMap {
+        try await client.events(of: id).compactMap {
             if case .workflowExecutionOptionsUpdatedEventAttributes(let update) = $0.attributes { update } else { nil }
         }
     }

@@ -15,11 +15,9 @@ struct QueueMemoryDrill: QueueDrill {
             try await setCurrent("a")
             try await start(id)
             let sticky = Temporal.TaskQueue(name: id, kind: .sticky, normalName: "main")
-            var answer = Temporal.RespondWorkflowTaskCompletedRequest(
-                taskToken: try await take(id, on: "a").taskToken,
-                stickyAttributes: .init(workerTaskQueue: sticky, scheduleToStartTimeout: patience),
-                namespace: namespace,
-                versioningBehavior: .autoUpgrade)
+            var answer = try await client.completion(of: take(id, on: "a"))
+            answer.stickyAttributes = .init(workerTaskQueue: sticky, scheduleToStartTimeout: patience)
+            answer.versioningBehavior = .autoUpgrade
             try await client.send(answer)
             client.spawn {
                 try await client.sleep(milliseconds: 200)
@@ -27,7 +25,7 @@ struct QueueMemoryDrill: QueueDrill {
             }
             let request = Temporal.PollWorkflowTaskQueueRequest(
                 namespace: namespace, taskQueue: sticky, deploymentOptions: workerOptions("a")?.encoded() ?? [])
-            answer.taskToken = try await poll(request).taskToken
+            answer.taskToken = try await client.poll(request).taskToken
             try await client.send(answer)
             if id == "upgrade" { try await setCurrent("b") }
             if id == "urgency" {

@@ -33,7 +33,7 @@ struct QueueOrderDrill: QueueDrill {
             try client.expect("the described priority", await info(of: "run").priority, is: model.encoded())
         }
         try client.expect("the updates", await optionUpdates(of: "run"), is: events)
-        try await expectRefusals(
+        try await client.expectRefusals(
             of: optionsRequest("run", "priority", .init()),
             [
                 { $0.updateMask = nil }, { $0.updateMask?.paths = ["color"] },

@@ -51,7 +51,7 @@ struct QueueSettingsDrill: QueueDrill {
             try client.expect("the answer to \(request)", found, is: model)
             try client.expect("the configuration", await describeQueue(.activity).config, is: model)
         }
-        try await expectRefusals(
+        try await client.expectRefusals(
             of: valid,
             [
                 { $0.taskQueue = "" },
@@ -110,7 +110,7 @@ struct QueueSettingsDrill: QueueDrill {
                 try client.expect("the limits after \(action) \(limit)", found, is: model.compactMap { $0 })
             }
         }
-        try await expectRefusals(
+        try await client.expectRefusals(
             of: SetLimitRequest(limit: .init(type: "a"), namespace: namespace),
             [
                 { $0.limit.type = "" }, { $0.limit.taskQueue = "a" }, { $0.limit.perKey = true },

@@ -111,8 +111,7 @@ struct QueueSlotDrill: QueueDrill {
         // A step of the group's clock extends the timeout, perhaps beyond one poll.
         var end: Int64 = 0
         try await client.wait(for: "the slot of an attempt that times out") {
-            let request = Temporal.PollActivityTaskQueueRequest(namespace: namespace, taskQueue: .init(name: "main"))
-            let task = try await poll(request)
+            let task = try await client.poll(client.activityPoll("main"))
             end = task.startedTime?.milliseconds ?? 0
             return task.activityID == "last"
         }

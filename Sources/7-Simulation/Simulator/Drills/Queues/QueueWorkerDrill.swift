@@ -40,7 +40,7 @@ struct QueueWorkerDrill: QueueDrill {
             try await expectList("", is: workers)
         }
         workers.append(heartbeat(6))
-        _ = try await poll(
+        _ = try await client.poll(
             Temporal.PollNexusTaskQueueRequest(
                 namespace: namespace, taskQueue: .init(name: "main"), workerHeartbeat: [heartbeat(6).encoded()]))
         try await expectList("", is: workers)
@@ -70,7 +70,7 @@ struct QueueWorkerDrill: QueueDrill {
     private func expectList(_ query: String, is beats: [Temporal.WorkerHeartbeat]) async throws {
         let size: Int32 = client.pick(1, 2, 3)
         var reports: [[UInt8]] = []
-        let found: [Temporal.WorkerListInfo] = try await pages(of: size) { token in
+        let found: [Temporal.WorkerListInfo] = try await client.pages(of: size, areFull: true) { token in
             let page = try await client.send(
                 Temporal.ListWorkersRequest(namespace: namespace, pageSize: size, nextPageToken: token, query: query))
             reports += page.workersInfo.map(\.workerHeartbeat)

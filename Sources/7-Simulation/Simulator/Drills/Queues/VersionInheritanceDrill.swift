@@ -73,7 +73,7 @@ struct VersionInheritanceDrill: QueueDrill {
         }
         let first = try await take(id, queue: one.queue, on: one.build)
         guard
-            case .workflowExecutionStartedEventAttributes(let start) = try await events(of: id).first?
+            case .workflowExecutionStartedEventAttributes(let start) = try await client.events(of: id).first?
                 .attributes
         else { return try client.report("\(id) has no first event") }
         let isKept = one.build == "a"
@@ -98,7 +98,7 @@ struct VersionInheritanceDrill: QueueDrill {
     private func expectNotice(_ isChanged: Bool, then decisions: [Temporal.Command.Attributes] = []) async throws {
         try await wake("lasting")
         let task = try await take("lasting", on: "a")
-        let last = try await events(of: "lasting").last
+        let last = try await client.events(of: "lasting").last
         try await finish(task, decisions, as: .pinned)
         guard case .workflowTaskStartedEventAttributes(let start) = last?.attributes
         else { return try client.report("a task lacks the event of its start") }

@@ -49,7 +49,7 @@ final class VersionOverrideDrill: QueueDrill {
             }
         }
         try client.expect("the updates", await optionUpdates(of: "run"), is: updates)
-        let recorded: [[UInt8]] = try await events(of: "run").compactMap {
+        let recorded: [[UInt8]] = try await client.events(of: "run").compactMap {
             if case .workflowTaskCompletedEventAttributes(let end) = $0.attributes {
                 end.deploymentVersion
             } else {

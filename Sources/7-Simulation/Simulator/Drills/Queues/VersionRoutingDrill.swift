@@ -143,7 +143,7 @@ struct VersionRoutingDrill: QueueDrill {
                 Temporal.RespondQueryTaskCompletedRequest(
                     taskToken: task.taskToken, completedType: .answered, namespace: namespace))
         }
-        _ = try await poll(
+        _ = try await client.poll(
             Temporal.QueryWorkflowRequest(
                 namespace: namespace, execution: .init(workflowID: "pinned"), query: .init(queryType: "state")))
     }

@@ -14,20 +14,11 @@ extension DrilledRun {
         .init(namespace: namespace, execution: execution)
     }
 
-    func history() async throws -> [Temporal.HistoryEvent] {
-        let page = try await client.send(historyRequest)
-        return Temporal.events(of: try await page.history + pages(from: page.nextPageToken))
-    }
+    func history() async throws -> [Temporal.HistoryEvent] { try await client.events(of: id, runID: runID) }
 
-    /// A node with a small cache sends even a short history in several pages.
-    func pages(from token: [UInt8]) async throws -> [UInt8] {
-        var (request, history) = (changed(historyRequest) { $0.nextPageToken = token }, [UInt8]())
-        for _ in 0..<100 where !request.nextPageToken.isEmpty {
-            let page = try await client.send(request)
-            history += page.history
-            request.nextPageToken = page.nextPageToken
-        }
-        return history
+    func readRestOfTask() async throws {
+        guard !task.nextPageToken.isEmpty else { return }
+        task.history += try await client.history(changed(historyRequest) { $0.nextPageToken = task.nextPageToken })
     }
 
     func describe() async throws -> Description { try await client.describe(id, runID: runID) ?? .init() }
@@ -39,7 +30,7 @@ extension DrilledRun {
     }
 
     func expectTask(_ hasOne: Bool) async throws {
-        try same("whether \(id) has a task", await describe().pendingWorkflowTask != nil, hasOne)
+        try client.expect("whether \(id) has a task", await describe().pendingWorkflowTask != nil, is: hasOne)
     }
 
     func noteFailedTask(
@@ -62,9 +53,9 @@ extension DrilledRun {
             found = all.dropFirst().compactMap(comparable)
             return found.count >= predicted.count
         }
-        try same("the event ids of \(id)", all.map { Int($0.eventID) - 1 }, Array(all.indices))
-        try same("the count of the events of \(id)", found.count, predicted.count)
-        try same("the events of \(id)", found, predicted)
+        try client.expect("the event ids of \(id)", all.map { Int($0.eventID) - 1 }, is: Array(all.indices))
+        try client.expect("the count of the events of \(id)", found.count, is: predicted.count)
+        try client.expect("the events of \(id)", found, is: predicted)
         return all
     }
 
@@ -108,9 +99,9 @@ extension DrilledRun {
             header: request.header, workflowID: id, priority: request.priority)
         if !request.cronSchedule.isEmpty { start.initiator = .cronSchedule }
         amend(&start)
-        try same(
+        try client.expect(
             "the first event of \(id)", comparable(first),
-            .init(
+            is: .init(
                 userMetadata: request.userMetadata, links: request.links,
                 attributes: .workflowExecutionStartedEventAttributes(start)))
         return due
@@ -167,27 +158,27 @@ extension DrilledRun {
         let whole = Description(
             executionConfig: config, workflowExecutionInfo: info,
             pendingWorkflowTask: status == .running ? found.pendingWorkflowTask : nil, workflowExtendedInfo: extended)
-        try same("the description of \(id)", found, changed(whole, amend))
+        try client.expect("the description of \(id)", found, is: changed(whole, amend))
     }
 
     /// - Parameter isWhole: false for a worker that has the run in its cache.
     func checkTask(attempt: Int32 = 1, isWhole: Bool = true, of identity: String = "poller") async throws {
-        task.history += try await pages(from: task.nextPageToken)
+        try await readRestOfTask()
         let events = Temporal.events(of: task.history)
         let completed: Int64 = events.last { $0.eventType == .workflowTaskCompleted }?.eventID ?? 1
         guard let scheduling = events.last(where: { $0.eventType == .workflowTaskScheduled }), let last = events.last,
             case .workflowTaskScheduledEventAttributes(let scheduled)? = scheduling.attributes,
             case .workflowTaskStartedEventAttributes(let started)? = last.attributes
         else { return try client.report("a task of \(id) lacks its own events") }
-        try same(
+        try client.expect(
             "the event ids in a task of \(id)",
             [events[0].eventID, task.previousStartedEventID, started.scheduledEventID, task.startedEventID],
-            [isWhole ? 1 : completed, completed - 1, scheduling.eventID, last.eventID])
-        try same("the attempt of \(id)", [task.attempt, scheduled.attempt], [attempt, attempt])
-        try same(
-            "the times of a task", [task.scheduledTime, task.startedTime], [scheduling.eventTime, last.eventTime])
-        try same("the task timeout of \(id)", scheduled.startToCloseTimeout, request.workflowTaskTimeout)
-        try same("the worker of \(id)", started.identity, identity)
-        try same("the suggestion to continue \(id)", started.suggestContinueAsNew, false)
+            is: [isWhole ? 1 : completed, completed - 1, scheduling.eventID, last.eventID])
+        try client.expect("the attempt of \(id)", [task.attempt, scheduled.attempt], is: [attempt, attempt])
+        try client.expect(
+            "the times of a task", [task.scheduledTime, task.startedTime], is: [scheduling.eventTime, last.eventTime])
+        try client.expect("the task timeout of \(id)", scheduled.startToCloseTimeout, is: request.workflowTaskTimeout)
+        try client.expect("the worker of \(id)", started.identity, is: identity)
+        try client.expect("the suggestion to continue \(id)", started.suggestContinueAsNew, is: false)
     }
 }

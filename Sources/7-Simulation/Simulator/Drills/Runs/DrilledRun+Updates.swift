@@ -30,7 +30,7 @@ extension DrilledRun {
 
     func admit(_ updateID: String) async throws -> Update {
         let update = update(updateID)
-        try same("update \(updateID)", await client.send(update), response(to: update, .admitted))
+        try client.expect("update \(updateID)", await client.send(update), is: response(to: update, .admitted))
         return update
     }
 
@@ -41,7 +41,7 @@ extension DrilledRun {
                 $0.sequencingID = .eventID(task.startedEventID - 1)
             }
         }
-        try same("the messages for \(id)", task.messages, messages)
+        try client.expect("the messages for \(id)", task.messages, is: messages)
     }
 
     /// Also notes the event.

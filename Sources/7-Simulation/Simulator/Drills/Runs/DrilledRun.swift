@@ -68,7 +68,7 @@ final class DrilledRun: RunDrilling {
         task = response.eagerWorkflowTask.take() ?? .init()
         // A very short timeout may end the run before its answer.
         if response.status == .timedOut { response.status = .running }
-        try same("the start of \(id)", response, startResponse(isNew: true))
+        try client.expect("the start of \(id)", response, is: startResponse(isNew: true))
     }
 
     /// The newest run of the workflow id, as a further run of this chain.
@@ -89,7 +89,8 @@ final class DrilledRun: RunDrilling {
         let signal = Temporal.SignalWorkflowExecutionRequest(
             namespace: namespace, workflowExecution: target, signalName: draw.word(), input: draw.payloads(),
             identity: draw.word(), requestID: draw.word(), header: draw.header(), links: draw.links())
-        try same("a signal's link", await client.send(signal).link, link(.workflowExecutionSignaled, signal.requestID))
+        try client.expect(
+            "a signal's link", await client.send(signal).link, is: link(.workflowExecutionSignaled, signal.requestID))
         note(
             .workflowExecutionSignaled(
                 signalName: signal.signalName, input: signal.input, identity: signal.identity, header: signal.header,
@@ -113,7 +114,8 @@ final class DrilledRun: RunDrilling {
         let response = try await client.send(both)
         if isNew { didStart(response.runID) }
         let link = link(.workflowExecutionSignaled, both.requestID)
-        try same(id, response, .init(runID: runID, started: isNew, firstExecutionRunID: firstRunID, signalLink: link))
+        try client.expect(
+            id, response, is: .init(runID: runID, started: isNew, firstExecutionRunID: firstRunID, signalLink: link))
         note(
             .workflowExecutionSignaled(
                 signalName: both.signalName, input: both.signalInput, identity: both.identity, header: both.header,
@@ -143,15 +145,14 @@ final class DrilledRun: RunDrilling {
     // MARK: - The worker
 
     func receive() async throws {
-        let poll = Temporal.PollWorkflowTaskQueueRequest(
-            namespace: namespace, taskQueue: request.taskQueue, identity: "poller")
+        let poll = client.workflowPoll(request.taskQueue?.name ?? "", by: "poller")
         try await client.wait(for: "a task of \(id)") {
-            task = try await client.call(poll, isPoll: true) { _ in false }.get()
+            task = try await client.poll(poll)
             return !task.taskToken.isEmpty
         }
-        try same("the run of a task", task.workflowExecution, execution)
-        try same("the type of \(id)", task.workflowType, request.workflowType)
-        try same("the queue of \(id)", task.workflowExecutionTaskQueue, request.taskQueue)
+        try client.expect("the run of a task", task.workflowExecution, is: execution)
+        try client.expect("the type of \(id)", task.workflowType, is: request.workflowType)
+        try client.expect("the queue of \(id)", task.workflowExecutionTaskQueue, is: request.taskQueue)
     }
 
     func poll(attempt: Int32 = 1) async throws {
@@ -159,11 +160,7 @@ final class DrilledRun: RunDrilling {
         try await checkTask(attempt: attempt)
     }
 
-    func completion(_ commands: [RunCommand] = []) -> Completion {
-        .init(
-            taskToken: task.taskToken, commands: commands.map { .init(attributes: $0) }, identity: "worker",
-            namespace: namespace)
-    }
+    func completion(_ commands: [RunCommand] = []) -> Completion { client.completion(of: task, commands, by: "worker") }
 
     @discardableResult
     func complete(_ commands: [RunCommand] = [], _ amend: (inout Completion) -> Void = { _ in }) async throws

@@ -55,9 +55,9 @@ struct RunChainDrill: RunDrilling {
                         newExecutionRunID: next.runID))
             // A client that does not announce `follows-next-run-id` follows only this kind of event.
             let page = try await client.send(changed(run.historyRequest) { $0.historyEventFilterType = .closeEvent })
-            try same(
+            try client.expect(
                 "the close event", Temporal.events(of: page.history).map(\.attributes),
-                [.workflowExecutionContinuedAsNew(newExecutionRunID: next.runID)])
+                is: [.workflowExecutionContinuedAsNew(newExecutionRunID: next.runID)])
             try await client.send(signal)
             attempt = state == .inProgress ? attempt + 1 : 1
             (next.request.memo, next.request.searchAttributes) = (first.memo, first.searchAttributes)

@@ -19,7 +19,7 @@ struct RunControlDrill: RunDrilling {
         try await client.expectRefusal(of: run.update("refused"), with: .failedPrecondition)
         let query = Temporal.QueryWorkflowRequest(
             namespace: namespace, execution: run.target, query: .init(queryType: "any"))
-        try same("a query in a pause", await client.send(query).queryRejected?.status, .paused)
+        try client.expect("a query in a pause", await client.send(query).queryRejected?.status, is: .paused)
         try await run.signalWithStart()
         try await run.cancel()
         try await checkPaused(run, first.reason)
@@ -102,11 +102,13 @@ struct RunControlDrill: RunDrilling {
             request.updateMask = .init(paths: [path])
             run.request.priority = model.encoded()
             for _ in 1...2 {
-                try same(path, await client.send(request).workflowExecutionOptions?.priority, model.encoded())
+                try client.expect(
+                    path, await client.send(request).workflowExecutionOptions?.priority, is: model.encoded())
             }
             run.note(.workflowExecutionOptionsUpdated(identity: request.identity, priority: model.encoded()))
             try await run.checkAll(.running) { $0.pendingWorkflowTask = nil }
         }
-        try await expectInvalid(request, [{ $0.updateMask = nil }, { $0.updateMask = .init(paths: ["memo"]) }])
+        try await client.expectRefusals(
+            of: request, [{ $0.updateMask = nil }, { $0.updateMask = .init(paths: ["memo"]) }])
     }
 }

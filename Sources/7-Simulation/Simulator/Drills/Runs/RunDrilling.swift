@@ -56,32 +56,8 @@ extension RunDrilling {
         return {
             try await client.wait(for: "the answer to \(Request.methodPath)") { result != nil }
             let answer = try? result?.get()
-            try same("the success of \(Request.methodPath)", answer != nil, refusal == nil)
+            try client.expect("the success of \(Request.methodPath)", answer != nil, is: refusal == nil)
             return answer
-        }
-    }
-
-    /// Each change alone makes the request invalid.
-    func expectInvalid<Request: MethodRequest>(_ request: Request, _ changes: [(inout Request) -> Void]) async throws {
-        for (index, change) in changes.enumerated() {
-            let answer = try await client.send(changed(request, change), unless: .invalidArgument)
-            try same("the refusal of mistake \(index) in \(Request.methodPath)", answer == nil, true)
-        }
-    }
-
-    /// Reports only the fields that differ, because whole messages are long.
-    func same<Value: Equatable>(_ subject: String, _ found: Value, _ predicted: Value) throws {
-        try client.require(found == predicted, subject + differences(found, predicted).joined(separator: "; "))
-    }
-
-    private func differences(_ found: Any, _ predicted: Any) -> [String] {
-        let (ours, theirs) = (Mirror(reflecting: found).children, Mirror(reflecting: predicted).children)
-        guard !ours.isEmpty, ours.map(\.label) == theirs.map(\.label), !(found is [UInt8]) else {
-            let texts = ["\(found)", "\(predicted)"]
-            return texts[0] == texts[1] ? [] : [": found \(texts[0].prefix(300)), predicted \(texts[1].prefix(300))"]
-        }
-        return zip(ours, theirs).enumerated().flatMap { index, pair in
-            differences(pair.0.value, pair.1.value).map { ".\(pair.0.label ?? String(index))\($0)" }
         }
     }
 }

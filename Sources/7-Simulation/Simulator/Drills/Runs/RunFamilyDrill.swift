@@ -67,7 +67,7 @@ final class RunFamilyDrill: RunDrilling {
         try await receiver.check(
             .workflowExecutionSignaled(
                 signalName: namespace, identity: server, externalWorkflowExecution: sender.execution))
-        try same("the last children", await client.list("TaskQueue = 'queue-sender'"), ["orphan"])
+        try client.expect("the last children", await client.list("TaskQueue = 'queue-sender'"), is: ["orphan"])
     }
 
     private func initiate(
@@ -197,9 +197,9 @@ final class RunFamilyDrill: RunDrilling {
         for child in children.reversed() { try await child.check() }
         let query =
             "ParentWorkflowId = 'parent' AND ParentRunId = '\(parent.runID)' AND RootWorkflowId = 'root' AND RootRunId = '\(root.runID)'"
-        try same(
+        try client.expect(
             query, await client.send(Temporal.CountWorkflowExecutionsRequest(namespace: namespace, query: query)).count,
-            5)
+            is: 5)
     }
 
     /// Sends a signal and a request to cancel.

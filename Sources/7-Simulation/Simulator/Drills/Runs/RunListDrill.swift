@@ -23,7 +23,7 @@ final class RunListDrill: RunDrilling {
         for (query, digits) in RunListCases.filters { try await check(query) { digits.contains(Character("\($0)")) } }
         for query in RunListCases.invalidFilters {
             let request = Temporal.ListWorkflowExecutionsRequest(namespace: namespace, query: query)
-            try same(query, await client.send(request, unless: .invalidArgument), nil)
+            try client.expect(query, await client.send(request, unless: .invalidArgument), is: nil)
         }
         try await checkBounds()
         try await checkOlderCalls()
@@ -32,7 +32,8 @@ final class RunListDrill: RunDrilling {
         request.nextPageToken = try await client.send(request).nextPageToken
         for index in [7, 0] { try await runs[index].terminate() }
         _ = try await started("later")
-        try same("the later pages", await pages(request).map(\.execution), order.dropFirst().map { rows[$0].execution })
+        try client.expect(
+            "the later pages", await pages(request).map(\.execution), is: order.dropFirst().map { rows[$0].execution })
     }
 
     private func register() async throws {
@@ -42,9 +43,9 @@ final class RunListDrill: RunDrilling {
         try await client.send(
             Temporal.RemoveSearchAttributesRequest(searchAttributes: ["Removed"], namespace: namespace))
         types["Removed"] = nil
-        try same(
+        try client.expect(
             "the attributes",
-            await client.send(Temporal.ListSearchAttributesRequest(namespace: namespace)).customAttributes, types)
+            await client.send(Temporal.ListSearchAttributesRequest(namespace: namespace)).customAttributes, is: types)
         var start = DrilledRun("mistyped", client).request
         for (name, value) in [
             ("Color", "1"), ("Amount", "1.5"), ("Tags", "\"a\""), ("Due", "\"soon\""), ("Ratio", "true"),
@@ -67,9 +68,9 @@ final class RunListDrill: RunDrilling {
             runs.append(run)
             guard isUpserted else { continue }
             // The list puts the first value into the index.
-            try same(
+            try client.expect(
                 "the stale runs", await pages(.init(namespace: namespace, pageSize: 9, query: "Color = 'stale'")).count,
-                1)
+                is: 1)
             try await run.work([.upsertWorkflowSearchAttributesCommandAttributes(.init(searchAttributes: attributes))])
             try await run.signal()
         }
@@ -91,33 +92,21 @@ final class RunListDrill: RunDrilling {
         }
         for row in [rows[0], rows[2]] {
             let shown = try Temporal.SearchAttributes(decoding: row.searchAttributes)
-            try same("the type beside a value", shown.indexedFields["Urgent"], json("true", type: "Bool"))
+            try client.expect("the type beside a value", shown.indexedFields["Urgent"], is: json("true", type: "Bool"))
         }
     }
 
     private func pages(_ first: Temporal.ListWorkflowExecutionsRequest) async throws -> [Row] {
-        try await pages(of: first.pageSize, from: first.nextPageToken) { token in
+        try await client.pages(of: first.pageSize, from: first.nextPageToken) { token in
             let page = try await client.send(changed(first) { $0.nextPageToken = token })
             return (page.executions, page.nextPageToken)
         }
     }
 
-    private func pages(of size: Int32, from first: [UInt8] = [], _ read: ([UInt8]) async throws -> ([Row], [UInt8]))
-        async throws -> [Row]
-    {
-        var (found, token) = ([Row](), first)
-        for _ in 0..<20 {
-            let (page, next) = try await read(token)
-            try client.require(page.count <= size, "a page of \(size) has \(page.count) runs")
-            (found, token) = (found + page, next)
-            if token.isEmpty { break }
-        }
-        return found
-    }
-
     private func compare(_ subject: String, _ found: [Row], _ wanted: [Int]) throws {
-        try same(subject, found.map { row in rows.firstIndex { $0.execution == row.execution } ?? -1 }, wanted)
-        try same(subject, found, wanted.map { rows[$0] })
+        try client.expect(
+            subject, found.map { row in rows.firstIndex { $0.execution == row.execution } ?? -1 }, is: wanted)
+        try client.expect(subject, found, is: wanted.map { rows[$0] })
     }
 
     private func check(_ query: String, _ matches: (Int) -> Bool) async throws {
@@ -133,7 +122,7 @@ final class RunListDrill: RunDrilling {
             let title = json("\"\(ListCondition.title(of: status))\"", type: "Keyword")
             if count > 0 { response.groups.append(.init(groupValues: [title], count: Int64(count))) }
         }
-        try same("the count of \(count.query)", await client.send(count), response)
+        try client.expect("the count of \(count.query)", await client.send(count), is: response)
     }
 
     /// Compares each number and time with that of one run, so that each relation meets its bound.
@@ -175,7 +164,7 @@ final class RunListDrill: RunDrilling {
             (.init(filters: .typeFilter(.init(name: "type-run-4"))), [4]),
         ]
         for (request, wanted) in closed {
-            let found = try await pages(of: 2) { token in
+            let found = try await client.pages(of: 2) { token in
                 let page = try await client.send(
                     changed(request) { ($0.namespace, $0.maximumPageSize, $0.nextPageToken) = (namespace, 2, token) })
                 return (page.executions, page.nextPageToken)
@@ -192,7 +181,7 @@ final class RunListDrill: RunDrilling {
             try compare(
                 "the open runs", await client.send(changed(request) { $0.namespace = namespace }).executions, wanted)
         }
-        let scanned = try await pages(of: 2) { token in
+        let scanned = try await client.pages(of: 2) { token in
             let page = try await client.send(
                 Temporal.ScanWorkflowExecutionsRequest(
                     namespace: namespace, pageSize: 2, nextPageToken: token, query: "Amount < 11"))

@@ -22,21 +22,23 @@ struct RunReadDrill: RunDrilling {
             changed(run.historyRequest) { ($0.waitNewEvent, $0.historyEventFilterType) = (true, .closeEvent) })
         try await run.signal()
         try await run.end(as: .completed)
-        try same(
-            "the close event", Temporal.events(of: await end()?.history ?? []), Array(await run.history().suffix(1)))
+        try client.expect(
+            "the close event", Temporal.events(of: await end()?.history ?? []), is: Array(await run.history().suffix(1))
+        )
         try await readPages(of: run)
         try await query(run, .notCompletedCleanly)
-        try same("a rejected query", await client.send(request(run, .notOpen)).queryRejected?.status, .completed)
+        try client.expect(
+            "a rejected query", await client.send(request(run, .notOpen)).queryRejected?.status, is: .completed)
         for status in [RunState.failed, .canceled, .continuedAsNew] {
             let ended = try await started("\(status)")
             try await ended.end(as: status)
-            try same(
+            try client.expect(
                 "a rejected query", await client.send(request(ended, .notCompletedCleanly)).queryRejected?.status,
-                status)
+                is: status)
             if status == .failed { try await query(ended, client.pick(.unspecified, .none)) }
         }
-        try await expectInvalid(
-            request(run, .none), [{ $0.query = nil }, { $0.query?.queryType = "" }, { $0.execution = nil }])
+        try await client.expectRefusals(
+            of: request(run, .none), [{ $0.query = nil }, { $0.query?.queryType = "" }, { $0.execution = nil }])
     }
 
     private func readPages(of run: DrilledRun) async throws {
@@ -53,7 +55,7 @@ struct RunReadDrill: RunDrilling {
                 found += events
                 request.nextPageToken = page.nextPageToken
             } while !request.nextPageToken.isEmpty && found.count <= all.count
-            try same("the history in pages of \(size)", found, all)
+            try client.expect("the history in pages of \(size)", found, is: all)
         }
         var request = Temporal.GetWorkflowExecutionHistoryReverseRequest(
             namespace: namespace, execution: run.target, maximumPageSize: 1)
@@ -66,7 +68,7 @@ struct RunReadDrill: RunDrilling {
             found += events
             request.nextPageToken = page.nextPageToken
         } while !request.nextPageToken.isEmpty && found.count <= all.count
-        try same("the reversed history", found, all.reversed())
+        try client.expect("the reversed history", found, is: all.reversed())
     }
 
     private func follow(_ run: DrilledRun) async throws {
@@ -80,7 +82,7 @@ struct RunReadDrill: RunDrilling {
             page = try await next() ?? .init()
             history += page.history
         }
-        try same("the followed history", Temporal.events(of: history), await run.check())
+        try client.expect("the followed history", Temporal.events(of: history), is: await run.check())
     }
 
     private func request(_ run: DrilledRun, _ condition: Temporal.QueryRejectCondition) -> Temporal.QueryWorkflowRequest
@@ -96,17 +98,17 @@ struct RunReadDrill: RunDrilling {
         let (request, result, events) = (request(run, condition), draw.payloads(), try await run.history())
         let answer = begin(request, refusal: fails ? .invalidArgument : nil)
         try await run.receive()
-        run.task.history += try await run.pages(from: run.task.nextPageToken)
-        try same("the query", run.task.query, request.query?.encoded())
-        try same("the history for a query", Temporal.events(of: run.task.history), events)
-        try same(
+        try await run.readRestOfTask()
+        try client.expect("the query", run.task.query, is: request.query?.encoded())
+        try client.expect("the history for a query", Temporal.events(of: run.task.history), is: events)
+        try client.expect(
             "the task before a query", run.task.previousStartedEventID,
-            events.last { $0.eventType == .workflowTaskStarted }?.eventID)
+            is: events.last { $0.eventType == .workflowTaskStarted }?.eventID)
         try await client.send(
             Temporal.RespondQueryTaskCompletedRequest(
                 taskToken: run.task.taskToken, completedType: fails ? .failed : .answered, queryResult: result,
                 namespace: namespace))
-        try same("the result of a query", await answer()?.queryResult, fails ? nil : result)
+        try client.expect("the result of a query", await answer()?.queryResult, is: fails ? nil : result)
     }
 
     /// The run always has a task, so the queries have to travel with one. The worker answers with their arguments.
@@ -125,7 +127,7 @@ struct RunReadDrill: RunDrilling {
             if count < 2 { try await run.poll() }
             return count >= 2
         }
-        try same("the result of a carried query", await answer()?.queryResult, good.query?.queryArgs)
+        try client.expect("the result of a carried query", await answer()?.queryResult, is: good.query?.queryArgs)
         _ = try await refusal()
     }
 }

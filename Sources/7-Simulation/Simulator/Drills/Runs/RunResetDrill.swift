@@ -78,7 +78,7 @@ struct RunResetDrill: RunDrilling {
                 ($0.resetReapplyType, $0.resetReapplyExcludeTypes) = (type, excluded)
             }
             let run = try await reset(base, request, keeping: 3)
-            try same("a repeated reset", await client.send(request).runID, run.runID)
+            try client.expect("a repeated reset", await client.send(request).runID, is: run.runID)
             run.request = options
             run.predicted += later.filter { $0.isSignal ? signals : updates }.map(\.event)
             try await client.send(signals ? late : early)
@@ -86,7 +86,8 @@ struct RunResetDrill: RunDrilling {
             try await newest.check(.workflowExecutionTerminated(identity: server))
             newest = run
         }
-        try same("the run after the base", await base.describe().workflowExtendedInfo?.resetRunID, newest.runID)
+        try client.expect(
+            "the run after the base", await base.describe().workflowExtendedInfo?.resetRunID, is: newest.runID)
         try await newest.poll(bringing: [])
         for eventID in [0, 1, 2, point + 1, 999] {
             try await client.expectRefusal(of: request(base, to: eventID), with: .invalidArgument)
@@ -149,7 +150,7 @@ struct RunResetDrill: RunDrilling {
                 scheduledEventID: run.completedID - 2, startedEventID: run.completedID - 1, identity: "worker",
                 binaryChecksum: checksum, workerVersion: .init(buildID: build), sdkMetadata: sdk,
                 meteringMetadata: metering)
-            try same("a completed task", event?.attributes, completed)
+            try client.expect("a completed task", event?.attributes, is: completed)
             if points.count < 2 {
                 points.append(
                     .init(
@@ -157,18 +158,19 @@ struct RunResetDrill: RunDrilling {
                         resettable: true, buildID: build))
             }
             let info = try await run.describe().workflowExecutionInfo
-            try same("the reset points", info?.autoResetPoints?.points, points)
-            try same("the last build", info?.mostRecentWorkerVersionStamp?.buildID, build)
+            try client.expect("the reset points", info?.autoResetPoints?.points, is: points)
+            try client.expect("the last build", info?.mostRecentWorkerVersionStamp?.buildID, is: build)
         }
         let list = Temporal.ListWorkflowExecutionsRequest(namespace: namespace, query: "BuildIds = 'unversioned:new'")
-        try same("the runs of a build", await client.send(list).executions.map(\.execution), [run.execution])
+        try client.expect(
+            "the runs of a build", await client.send(list).executions.map(\.execution), is: [run.execution])
         try await run.end(as: .continuedAsNew)
-        try same(
+        try client.expect(
             "the inherited points", await run.successor().describe().workflowExecutionInfo?.autoResetPoints?.points,
-            points)
+            is: points)
         let next = try await reset(run, request(run, to: 7), keeping: 0)
-        try same(
+        try client.expect(
             "the points before a reset", await next.describe().workflowExecutionInfo?.autoResetPoints?.points,
-            [points[0]])
+            is: [points[0]])
     }
 }

@@ -17,8 +17,8 @@ struct RunStartDrill: RunDrilling {
         try await signalWithStart()
         try await startEagerly()
         try await fillDefaults()
-        try await expectInvalid(
-            DrilledRun("invalid", client).request,
+        try await client.expectRefusals(
+            of: DrilledRun("invalid", client).request,
             [
                 { $0.workflowID = "" }, { $0.workflowType = nil }, { $0.taskQueue = nil },
                 { $0.cronSchedule = "0 0 30 2 *" }, { $0.workflowRunTimeout = .init(seconds: -1) },
@@ -37,7 +37,7 @@ struct RunStartDrill: RunDrilling {
         }
         try await run.end(as: status)
         let again = try await client.send(run.request)
-        try same("a repeated start", again.runID, run.runID)
+        try client.expect("a repeated start", again.runID, is: run.runID)
         let next = DrilledRun(run.id, client)
         next.request.workflowIDConflictPolicy = client.pick(.unspecified, .fail, .useExisting)
         next.request.workflowIDReusePolicy = .rejectDuplicate
@@ -60,13 +60,15 @@ struct RunStartDrill: RunDrilling {
             try await client.expectRefusal(of: rival, with: .alreadyExists)
         }
         rival.workflowIDConflictPolicy = .useExisting
-        try same("a start that joins", await client.send(rival), run.startResponse(isNew: false))
+        try client.expect("a start that joins", await client.send(rival), is: run.startResponse(isNew: false))
         for (hasID, hasLinks) in [(true, false), (false, true), (true, true)].shuffled(using: &client.random) {
             rival.requestID = draw.word()
             rival.onConflictOptions = .init(attachRequestID: hasID, attachLinks: hasLinks)
             var response = run.startResponse(isNew: false)
             if hasID { response.link = run.link(.workflowExecutionOptionsUpdated, rival.requestID) }
-            for _ in 0..<(hasID ? 2 : 1) { try same("a start that attaches", await client.send(rival), response) }
+            for _ in 0..<(hasID ? 2 : 1) {
+                try client.expect("a start that attaches", await client.send(rival), is: response)
+            }
             run.note(
                 .workflowExecutionOptionsUpdated(attachedRequestID: hasID ? rival.requestID : ""),
                 links: hasLinks ? rival.links : [])
@@ -79,7 +81,8 @@ struct RunStartDrill: RunDrilling {
     private func replace(_ old: DrilledRun) async throws {
         let second = try await started(old.id) { $0.workflowIDConflictPolicy = .terminateExisting }
         let third = try await started(old.id) { $0.workflowIDReusePolicy = .terminateIfRunning }
-        try same("a repeated replacement", await client.send(third.request), third.startResponse(isNew: true))
+        try client.expect(
+            "a repeated replacement", await client.send(third.request), is: third.startResponse(isNew: true))
         for run in [old, second] {
             run.note(.workflowExecutionTerminated(identity: server))
             try await run.checkAll(.terminated)
@@ -123,26 +126,27 @@ struct RunStartDrill: RunDrilling {
         let last = try await next.signal()
         try await next.terminate()
         try await client.send(last)
-        try same("a signal-with-start after its run", await client.send(both).runID, next.runID)
+        try client.expect("a signal-with-start after its run", await client.send(both).runID, is: next.runID)
         try await next.checkAll(.terminated)
         (both.requestID, both.workflowIDConflictPolicy, both.workflowIDReusePolicy) = (
             "new", .unspecified, .rejectDuplicate
         )
         try await client.expectRefusal(of: both, with: .alreadyExists)
-        try await expectInvalid(both, [{ $0.workflowIDConflictPolicy = .fail }, { $0.signalName = "" }])
+        try await client.expectRefusals(of: both, [{ $0.workflowIDConflictPolicy = .fail }, { $0.signalName = "" }])
     }
 
     private func startEagerly() async throws {
         let run = try await started("eager") { ($0.requestEagerExecution, $0.priority) = (true, []) }
         try await run.checkTask(of: run.request.identity)
         try await run.checkStart(amend: { $0.eagerExecutionAccepted = true })
-        try same(
-            "a repeated eager start", await client.send(run.request).eagerWorkflowTask?.taskToken, run.task.taskToken)
+        try client.expect(
+            "a repeated eager start", await client.send(run.request).eagerWorkflowTask?.taskToken,
+            is: run.task.taskToken)
         try await run.complete()
         let late = try await started("delayed") {
             ($0.requestEagerExecution, $0.priority, $0.workflowStartDelay) = (true, [], .init(seconds: 700))
         }
-        try same("the eager task of a delayed start", late.task, .init())
+        try client.expect("the eager task of a delayed start", late.task, is: .init())
         try await late.checkStart(due: { $0 + 700_000 })
         try await late.cancel()
         let details = try await late.end(as: .canceled)

@@ -25,11 +25,12 @@ struct RunTaskDrill: RunDrilling {
 
     /// Only a first attempt leaves events.
     private func fail(_ run: DrilledRun) async throws {
-        let request = Temporal.RespondWorkflowTaskFailedRequest(
-            taskToken: run.task.taskToken, cause: client.pick(.nonDeterministicError, .workflowWorkerUnhandledFailure),
-            failure: failure(), identity: draw.word(), namespace: namespace)
-        try await client.send(request)
-        if run.task.attempt == 1 { run.noteFailedTask(request.cause, request.failure, by: request.identity) }
+        let worker = HandPlayedWorker(client: client, identity: draw.word())
+        let cause: Temporal.WorkflowTaskFailedCause = client.pick(
+            .nonDeterministicError, .workflowWorkerUnhandledFailure)
+        let failure = failure()
+        try await worker.fail(run.task, cause, failure)
+        if run.task.attempt == 1 { run.noteFailedTask(cause, failure, by: worker.identity) }
     }
 
     private func failRepeatedly() async throws {
@@ -42,12 +43,12 @@ struct RunTaskDrill: RunDrilling {
             var info = Temporal.PendingWorkflowTaskInfo(
                 state: .scheduled, scheduledTime: run.task.scheduledTime, originalScheduledTime: original,
                 attempt: attempt)
-            try same("the waiting task", waiting, info)
+            try client.expect("the waiting task", waiting, is: info)
             (info.state, info.startedTime) = (.started, run.task.startedTime)
-            try same("the started task", await run.describe().pendingWorkflowTask, info)
+            try client.expect("the started task", await run.describe().pendingWorkflowTask, is: info)
             try await fail(run)
         }
-        try same("the lasting events", await run.describe().workflowExecutionInfo?.historyLength, 4)
+        try client.expect("the lasting events", await run.describe().workflowExecutionInfo?.historyLength, is: 4)
         try await client.expectRefusal(of: run.update("refused"), with: .failedPrecondition)
         try await client.expectRefusal(
             of: Temporal.QueryWorkflowRequest(
@@ -112,7 +113,7 @@ struct RunTaskDrill: RunDrilling {
                     workerTaskQueue: queue, scheduleToStartTimeout: .init(milliseconds: milliseconds))
                 ($0.forceCreateNewWorkflowTask, $0.returnNewWorkflowTask) = (true, returnsTask)
             }
-            try same("whether a task is returned", response.workflowTask != nil, returnsTask)
+            try client.expect("whether a task is returned", response.workflowTask != nil, is: returnsTask)
             run.task = response.workflowTask ?? run.task
         }
         try await run.poll()

@@ -41,22 +41,23 @@ struct RunUpdateDrill: RunDrilling {
             let answer = begin(update)
             try await run.poll(bringing: [update])
             // The caller's node now waits. One that met only the rejection would send the update again.
-            try same("the stage", await client.send(poll("first", run)).stage, .admitted)
+            try client.expect("the stage", await client.send(poll("first", run)).stage, is: .admitted)
             let rejection = run.message("Rejection", Temporal.Rejection(failure: failure("Unwanted")).encoded(), update)
             let response = try await run.complete { $0.messages = isIgnored ? [] : [rejection] }
-            try same("the answer to a discarded task", response, .init(resetHistoryEventID: 3))
+            try client.expect("the answer to a discarded task", response, is: .init(resetHistoryEventID: 3))
             let found = try await answer()
-            try same("the stage of a rejection", found?.stage, .completed)
-            try same("a rejection", failureType(found?.outcome), isIgnored ? "UnprocessedUpdate" : "Unwanted")
+            try client.expect("the stage of a rejection", found?.stage, is: .completed)
+            try client.expect(
+                "a rejection", failureType(found?.outcome), is: isIgnored ? "UnprocessedUpdate" : "Unwanted")
         }
-        try same("the events after rejections", await run.history().count, 4)
+        try client.expect("the events after rejections", await run.history().count, is: 4)
         try await client.expectRefusal(of: poll("first", run), with: .notFound)
     }
 
     private func passStages(in run: DrilledRun) async throws {
         let (first, second) = (try await run.admit("first"), try await run.admit("second"))
         let acceptance = begin(changed(first) { $0.waitPolicy?.lifecycleStage = .accepted })
-        try same("the stage", await client.send(poll("first", run)).stage, .admitted)
+        try client.expect("the stage", await client.send(poll("first", run)).stage, is: .admitted)
         try await run.poll(bringing: [first, second])
         let third = try await run.admit("third")
         // The commands decide the order.
@@ -65,7 +66,7 @@ struct RunUpdateDrill: RunDrilling {
             $0.messages = messages.reversed()
         }
         let acceptedID = run.completedID + 2
-        try same("an accepted update", await acceptance(), run.response(to: first, .accepted))
+        try client.expect("an accepted update", await acceptance(), is: run.response(to: first, .accepted))
         let (end, polled) = (
             begin(changed(first) { $0.waitPolicy = nil }), begin(poll("first", run, until: .completed))
         )
@@ -75,12 +76,13 @@ struct RunUpdateDrill: RunDrilling {
             $0.messages = [run.accept(third), run.finish(first, outcome, acceptedID: acceptedID)]
         }
         let response = run.response(to: first, .completed, outcome)
-        try same("a completed update", await end(), response)
-        try same(
-            "a polled update", await polled(), .init(outcome: outcome, stage: .completed, updateRef: response.updateRef)
+        try client.expect("a completed update", await end(), is: response)
+        try client.expect(
+            "a polled update", await polled(),
+            is: .init(outcome: outcome, stage: .completed, updateRef: response.updateRef)
         )
-        try same("a repeated update", await client.send(first), response)
-        try same("the stage", await client.send(poll("second", run)).stage, .accepted)
+        try client.expect("a repeated update", await client.send(first), is: response)
+        try client.expect("the stage", await client.send(poll("second", run)).stage, is: .accepted)
         try await run.checkAll(.running) { $0.pendingWorkflowTask = nil }
     }
 
@@ -92,8 +94,9 @@ struct RunUpdateDrill: RunDrilling {
         let accepted = begin(poll("second", run, until: .completed))
         try await run.terminate()
         _ = try await unseen()
-        try same("an abandoned update", failureType(await accepted()?.outcome), "AcceptedUpdateCompletedWorkflow")
-        try same("an update after the end", await client.send(run.update("first")).stage, .completed)
+        try client.expect(
+            "an abandoned update", failureType(await accepted()?.outcome), is: "AcceptedUpdateCompletedWorkflow")
+        try client.expect("an update after the end", await client.send(run.update("first")).stage, is: .completed)
         try await client.expectRefusal(of: run.update("late"), with: .notFound)
     }
 
@@ -112,8 +115,9 @@ struct RunUpdateDrill: RunDrilling {
         ])
         let next = try await run.successor()
         let later = try await next.handle(pending)
-        try same("an update that has moved", await answer(), next.response(to: pending, .completed, later))
-        try same("an update of an earlier run", await client.send(done), run.response(to: done, .completed, outcome))
+        try client.expect("an update that has moved", await answer(), is: next.response(to: pending, .completed, later))
+        try client.expect(
+            "an update of an earlier run", await client.send(done), is: run.response(to: done, .completed, outcome))
         try await next.check()
     }
 
@@ -134,19 +138,19 @@ struct RunUpdateDrill: RunDrilling {
                 run = rival
             }
             let response = run.response(to: update, .completed, try await run.handle(update))
-            try same(
+            try client.expect(
                 "an update with \(policy)", await answer()?.responses.map(\.response),
-                [.startWorkflow(run.startResponse(isNew: isNew)), .updateWorkflow(response)])
+                is: [.startWorkflow(run.startResponse(isNew: isNew)), .updateWorkflow(response)])
             rival.request.requestID = draw.word()
-            try same(
+            try client.expect(
                 "its repetition", await client.send(both(rival.request, update)).responses.last?.response,
-                .updateWorkflow(response))
+                is: .updateWorkflow(response))
             try await run.checkStart()
         }
         let (start, update) = (DrilledRun(run.id, client).request, run.update("refused"))
         try await client.expectRefusal(of: both(start, update), with: .alreadyExists)
-        try await expectInvalid(
-            both(start, update),
+        try await client.expectRefusals(
+            of: both(start, update),
             [
                 { $0.operations.reverse() }, { $0 = both(changed(start) { $0.cronSchedule = "@daily" }, update) },
                 { $0 = both(changed(start) { $0.workflowStartDelay = .init(seconds: 1) }, update) },

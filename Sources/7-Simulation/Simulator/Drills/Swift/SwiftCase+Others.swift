@@ -111,9 +111,7 @@ extension SwiftCase {
                 try run.check("the options of \(type)", times.map(\.milliseconds) + rest, is: options)
                 try run.check("the type", task.activityType?.name, is: type)
                 try run.check("the input", Payload(list: task.input), is: json(input))
-                try await run.client.send(
-                    Temporal.RespondActivityTaskCompletedRequest(
-                        taskToken: task.taskToken, result: json(input + 10).list, namespace: run.namespace))
+                try await run.worker.report(.completed, task, json(input + 10).list)
             }
         },
         code("activityFailures", .strict) { context, run in
@@ -130,10 +128,7 @@ extension SwiftCase {
         } calls: { run in
             let failure = Temporal.Failure(message: "outage", failureInfo: .applicationFailureInfo(.init())).encoded()
             for count in 1...3 {
-                let token = try await run.takeActivity().taskToken
-                try await run.client.send(
-                    Temporal.RespondActivityTaskFailedRequest(
-                        taskToken: token, failure: failure, namespace: run.namespace))
+                try await run.worker.report(.failed, run.takeActivity(), failure)
                 if count == 2 { try await run.answer("a", after: 2, cause: nil, with: "complete") }
             }
         },

@@ -128,8 +128,7 @@ extension SwiftCase {
             try await run.until { try await run.client.heartbeat(task)?.cancelRequested == true }
             try await run.client.sleep(milliseconds: 200)
             try run.check("the compensations during the activity", run.keys, is: [:])
-            try await run.client.send(
-                Temporal.RespondActivityTaskCanceledRequest(taskToken: task.taskToken, namespace: run.namespace))
+            try await run.worker.report(.canceled, task)
             try await run["withdrawn"].expectEnd(.cancelled)
             try run.check("the other child", await run["bystander"].describe().summary.status, is: .running)
         },

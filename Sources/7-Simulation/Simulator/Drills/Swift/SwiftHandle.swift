@@ -176,11 +176,8 @@ class SwiftHandle {
     }
 
     /// The queue has the name of the workflow.
-    func takeActivity() async throws -> Exercise.ActivityTask {
-        while true {
-            let task = try await client.send(
-                Temporal.PollActivityTaskQueueRequest(namespace: namespace, taskQueue: .init(name: id, kind: .normal)))
-            if !task.taskToken.isEmpty { return task }
-        }
-    }
+    /// The stage ends a wait that takes too long, so the worker polls without a limit.
+    var worker: HandPlayedWorker { HandPlayedWorker(client: client, pollCountMax: .max) }
+
+    func takeActivity() async throws -> Exercise.ActivityTask { try await worker.activityTask(from: id) }
 }

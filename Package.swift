@@ -66,7 +66,9 @@ let imports: KeyValuePairs = [
     "7-Simulation/Auditor": "Transport Protobuf TemporalMessages OperatorMessages",
     "7-Simulation/Simulator":
         "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ClusterViews Cluster Archive Model Runtime RemoteRuntime Engine Router Workflows Node Web Transfer Auditor Foundation Glibc",
-    "7-Simulation/SimulatorCommand": "Simulator Arguments Foundation",
+    "7-Simulation/Drills":
+        "Raft Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Cluster Archive Model Runtime Engine Node Auditor Simulator Foundation",
+    "7-Simulation/SimulatorCommand": "Simulator Drills Arguments Foundation",
 ]
 
 /// Each folder Tests/Swift/NAMETests, and the modules that it needs besides NAME and those below it.
@@ -80,7 +82,7 @@ let tests: KeyValuePairs = [
     "Workflows": "Reactor Features", "Features": "StorageTesting EngineTrace", "Migrations": "Features StorageTesting",
     "Raftoral": "", "Arguments": "",
     "Testing": "subscription",
-    "Simulator": "raftoral-sim transfers",
+    "Simulator": "Drills raftoral-sim transfers",
 ]
 
 /// The modules of other packages. Only adapters import them, inside `#if TRAIT`.

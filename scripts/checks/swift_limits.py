@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-LEFT_OUT = re.compile(r"Simulator\w*|Samples")
+LEFT_OUT = re.compile(r"Simulator\w*|Drills|Samples")
 MODIFIERS = r"(?:(?:@\w+(?:\([^)]*\))?|[a-z]+(?:\(\w+\))?) )*?"
 TYPE = re.compile(rf"{MODIFIERS}(?:class|struct|enum|actor|extension) ([A-Z][\w.]*)")
 # `let name: Type = VALUE`, or `var name: Type { VALUE }`.

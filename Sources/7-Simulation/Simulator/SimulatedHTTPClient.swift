@@ -1,9 +1,9 @@
 import RaftoralBase
 
 /// How a node calls the servers of scenarios. A request that has left arrives, also if its node has crashed meanwhile.
-final class SimulatedHTTPClient: HTTPClient {
+package final class SimulatedHTTPClient: HTTPClient {
     /// Nil: the response is lost.
-    typealias Server = (OutsideRequest) -> OutsideResponse?
+    package typealias Server = (OutsideRequest) -> OutsideResponse?
 
     static let allowedURLs = ["http://*.test"]
 
@@ -12,7 +12,9 @@ final class SimulatedHTTPClient: HTTPClient {
 
     init(_ simulation: Simulation, _ clock: any Clock) { (self.simulation, self.clock) = (simulation, clock) }
 
-    func post(_ request: OutsideRequest, completion: @escaping (Result<OutsideResponse, OutsideFailure>) -> Void)
+    package func post(
+        _ request: OutsideRequest, completion: @escaping (Result<OutsideResponse, OutsideFailure>) -> Void
+    )
         -> () -> Void
     {
         var response: OutsideResponse?

@@ -8,22 +8,22 @@ import RaftoralTelemetry
 import RaftoralWeb
 
 /// One machine that may run a node: its disk, which outlives crashes, and the node's present life.
-final class SimulatedMember {
+package final class SimulatedMember {
     static let dataDirectory = "/data"
 
     let slot: Int
-    let host: String
+    package let host: String
     let disk: FaultDisk
     let syncDelay: SyncDelay
     let log: EventLog
     private let simulation: Simulation
     private var random: SeededRandom
 
-    private(set) var state = State.empty
-    private(set) var loop: SimulatedLoop?
-    private(set) var node: Node?
-    private(set) var nodeID: NodeID?
-    private(set) weak var cluster: Cluster?
+    package private(set) var state = State.empty
+    package private(set) var loop: SimulatedLoop?
+    package private(set) var node: Node?
+    package private(set) var nodeID: NodeID?
+    package private(set) weak var cluster: Cluster?
     private var machineDisk: MachineDisk?
     private var store: SimulatedBucket.Client?
     private var coldStores: [SimulatedBucket.Client] = []
@@ -31,7 +31,7 @@ final class SimulatedMember {
     private let driftPartsPerMillion: Int64
     private var wallOffsetMilliseconds: Int64
 
-    enum State: Equatable {
+    package enum State: Equatable {
         /// Has never been started.
         case empty
         case starting
@@ -57,22 +57,22 @@ final class SimulatedMember {
 
     /// The group that its flags name.
     var joinedGroup: GroupID?
-    var isNonVoter = false
+    package var isNonVoter = false
     private var port: UInt16 = 7000
     /// The machine is gone for good.
     private(set) var isLost = false
     /// Nothing starts the machine while this is set.
     var isSwitchedOff = false
 
-    var address: HostPort { HostPort(host: host, port: port) }
-    var isUp: Bool { state == .running || state == .starting }
+    package var address: HostPort { HostPort(host: host, port: port) }
+    package var isUp: Bool { state == .running || state == .starting }
     /// Nil on a spare node.
-    var workflowGroup: GroupObservation? { node?.observedGroups.first { $0.id != .membership } }
+    package var workflowGroup: GroupObservation? { node?.observedGroups.first { $0.id != .membership } }
     var appliedEntryCount: Int { node?.observedGroups.reduce(0) { $0 + Int($1.appliedIndex.rawValue) } ?? 0 }
 
     // MARK: - Life
 
-    func start() {
+    package func start() {
         guard !isLost, !isSwitchedOff, state == .empty || state == .down else { return }
         life += 1
         log.record("starts life \(life)")
@@ -179,7 +179,7 @@ final class SimulatedMember {
     /// - Parameters:
     ///   - silently: the other machines are not told that their connections have ended.
     ///   - losesUnsynced: what was not synchronized is lost in part, as when the power fails.
-    func end(silently: Bool, losesUnsynced: Bool) {
+    package func end(silently: Bool, losesUnsynced: Bool) {
         guard isUp, let loop, let machineDisk else { return }
         log.record(losesUnsynced ? "loses power" : "ends")
         simulation.world.trace(UInt64(slot), "ends")
@@ -241,7 +241,7 @@ final class SimulatedMember {
 
     func setWorkLatency(_ latency: ClosedRange<UInt64>) { loop?.workLatency = latency }
 
-    func shutDown() {
+    package func shutDown() {
         guard state == .running, let node, let loop else { return }
         log.record("shuts down")
         let bound = LoopBound((member: self, node: node, life: life), to: loop)

@@ -82,7 +82,7 @@ public final class SimulatedWorld {
         return true
     }
 
-    func schedule(after delay: Nanoseconds, _ action: @escaping () -> Void) {
+    package func schedule(after delay: Nanoseconds, _ action: @escaping () -> Void) {
         schedule(at: now + min(delay, 1 << 60), .action(action))
     }
 
@@ -158,10 +158,10 @@ public final class SimulatedWorld {
 
 extension SeededRandom {
     /// True `perMille` times in a thousand.
-    mutating func chance(perMille: Int) -> Bool { Int.random(in: 0..<1000, using: &self) < perMille }
+    package mutating func chance(perMille: Int) -> Bool { Int.random(in: 0..<1000, using: &self) < perMille }
 
-    mutating func draw(_ range: ClosedRange<UInt64>) -> UInt64 { UInt64.random(in: range, using: &self) }
-    mutating func draw(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &self) }
+    package mutating func draw(_ range: ClosedRange<UInt64>) -> UInt64 { UInt64.random(in: range, using: &self) }
+    package mutating func draw(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &self) }
 
     /// Spread evenly over orders of magnitude: short times are as likely as long ones.
     mutating func drawLogarithmic(_ range: ClosedRange<UInt64>) -> UInt64 {
@@ -173,7 +173,7 @@ extension SeededRandom {
         return min(max(draw(bottom...max(bottom, top)), range.lowerBound), range.upperBound)
     }
 
-    mutating func pick<Element>(_ elements: [Element]) -> Element? {
+    package mutating func pick<Element>(_ elements: [Element]) -> Element? {
         elements.isEmpty ? nil : elements[Int.random(in: 0..<elements.count, using: &self)]
     }
 }

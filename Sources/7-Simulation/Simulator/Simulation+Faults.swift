@@ -84,7 +84,7 @@ extension Simulation {
         }
     }
 
-    func startAgain(_ member: SimulatedMember, after delay: Nanoseconds) {
+    package func startAgain(_ member: SimulatedMember, after delay: Nanoseconds) {
         world.schedule(after: delay) { [unowned self] in
             if member.state == .down, checker.violation == nil { member.start() }
         }

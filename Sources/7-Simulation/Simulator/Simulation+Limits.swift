@@ -2,7 +2,7 @@ import RaftoralBase
 
 extension Simulation {
     /// Small, so that snapshots, segments and windows come to their ends often.
-    func limits(of slot: Int) -> Limits {
+    package func limits(of slot: Int) -> Limits {
         var limits = Limits()
         limits.log.segmentByteCount = 64 << 10
         limits.log.recordByteCountMax = 32 << 10

@@ -15,36 +15,36 @@ extension RegisterOperation {
 }
 
 /// A cluster, its clients and its faults, over virtual time.
-final class Simulation {
+package final class Simulation {
     let options: SimulationOptions
     let profile: FaultProfile
-    let world: SimulatedWorld
+    package let world: SimulatedWorld
     let network: SimulatedNetwork
     let checker: InvariantChecker
     let effects: SideEffects
     let registry: WorkflowRegistry
     let schedule: [Fault]
-    let archive: SimulatedArchive?
+    package let archive: SimulatedArchive?
     let coldBucket: SimulatedBucket
     /// With these, every machine is a standby before it runs a node.
     var standbys: Standbys?
     /// After a planned switch, the clients also call this cluster.
     weak var successor: Simulation?
-    private(set) var members: [SimulatedMember] = []
+    package private(set) var members: [SimulatedMember] = []
     private(set) var clients: [SimulatedClient] = []
     private var workers: SimulatedWorkers?
     /// A promotion takes them to the next cluster.
-    var owners: RemoteOwners?
+    package var owners: RemoteOwners?
     private var scenarios: Scenarios?
     private(set) lazy var operators = OperatorMachine(self)
     private(set) lazy var backups = Backups(self)
     private(set) lazy var disasters = Disasters(self)
     private(set) lazy var fullDisks = FullDisks(self)
     private(set) lazy var moves = AddressMoves(self)
-    private(set) lazy var groups = SimulatedGroups(self)
+    package private(set) lazy var groups = SimulatedGroups(self)
     var statistics = SimulationStatistics()
     /// Outside the cluster, by their hosts.
-    var servers: [String: SimulatedHTTPClient.Server] = [:]
+    package var servers: [String: SimulatedHTTPClient.Server] = [:]
     /// Faults continue, or have ended.
     var isRough = false
     private var usedIDs: [NodeID: Int] = [:]
@@ -53,7 +53,7 @@ final class Simulation {
     var damage: Damage? { didSet { disturb() } }
     var diskCopy: DiskCopy? { didSet { disturb() } }
     /// When the last fault or change of the cluster is over.
-    var disturbedUntil: Nanoseconds = 0
+    package var disturbedUntil: Nanoseconds = 0
     /// Runs from `diskCopy`, beside the original.
     var copiedMachine: CopiedMachine?
     /// No other faults, for the sake of `diskCopy` or `fullDisks`.
@@ -160,7 +160,7 @@ final class Simulation {
 
     /// Lets time pass until `condition` holds, which is looked at now and then; false when it did not in time.
     @discardableResult
-    func pass(_ time: Nanoseconds, until condition: () -> Bool = { false }) -> Bool {
+    package func pass(_ time: Nanoseconds, until condition: () -> Bool = { false }) -> Bool {
         let end = world.now + time
         while checker.violation == nil {
             if condition() { return true }
@@ -257,7 +257,7 @@ final class Simulation {
             whatIsMissing)
     }
 
-    var active: [SimulatedMember] { members.filter { $0.state != .empty && $0.state != .removed } }
+    package var active: [SimulatedMember] { members.filter { $0.state != .empty && $0.state != .removed } }
     /// Where clients and workers send their calls.
     var addresses: [HostPort] { active.map(\.address) + (successor?.addresses ?? []) }
 
@@ -385,7 +385,7 @@ final class Simulation {
     // MARK: - Members
 
     @discardableResult
-    func addMember(to group: GroupID? = nil) -> SimulatedMember {
+    package func addMember(to group: GroupID? = nil) -> SimulatedMember {
         let member = SimulatedMember(slot: members.count, simulation: self)
         member.joinedGroup = group
         members.append(member)

@@ -85,8 +85,11 @@ public struct SimulationOptions: Sendable {
 
     /// - Parameter features: nil if the seed chooses them.
     /// - Parameter groups: whether the cluster has several; nil if the seed decides.
-    package mutating func drawPlan(features: Set<Feature>? = nil, groups: Bool? = nil) {
-        plan = Planner.plan(seed: seed, features: features, shards: groups)
+    /// - Parameter drills: without a catalog, no seed draws drills.
+    package mutating func drawPlan(
+        features: Set<Feature>? = nil, groups: Bool? = nil, drills: (any DrillCatalog)? = nil
+    ) {
+        plan = Planner.plan(seed: seed, features: features, shards: groups, drills: drills)
     }
 
     /// Gives a quarter of the seeds several groups. These are others than those that `drawArchive` changes.

@@ -1,6 +1,7 @@
 import Foundation
 import RaftoralArguments
 import RaftoralBase
+import RaftoralDrills
 import RaftoralSimulator
 
 @main
@@ -158,7 +159,7 @@ struct SimulatorCommand: ProgramCommand {
         }
         if let plan {
             guard let text = planText else { throw UsageError("cannot read \(plan): give a text file in UTF-8") }
-            do { _ = try Plan(text) } catch { throw UsageError("\(plan) is no plan: \(error)") }
+            do { _ = try Plan(text, drills: AllDrills()) } catch { throw UsageError("\(plan) is no plan: \(error)") }
         }
         if let text = inject.split(separator: ",").first(where: { Self.bug(named: $0) == nil }) {
             throw UsageError("no injected bug has '\(text)' in its name: --injected-bugs prints the names")
@@ -199,7 +200,7 @@ struct SimulatorCommand: ProgramCommand {
         features.split(separator: ",").compactMap { Feature(rawValue: String($0)) }
     }
     private var planText: String? { plan.flatMap { try? String(contentsOfFile: $0, encoding: .utf8) } }
-    private var givenPlan: Plan? { planText.flatMap { try? Plan($0) } }
+    private var givenPlan: Plan? { planText.flatMap { try? Plan($0, drills: AllDrills()) } }
 
     /// Whether a flag asks for a workload, a cluster or faults that plans do not have.
     private var choosesOtherWork: Bool {
@@ -215,7 +216,9 @@ struct SimulatorCommand: ProgramCommand {
         if events { options.traceSink = { say($0) } }
         options.plan = givenPlan
         if plan == nil, audited ?? (!features.isEmpty || !choosesOtherWork && seed % 4 != 0) {
-            options.drawPlan(features: chosenFeatures.isEmpty ? nil : Set(chosenFeatures), groups: shards ?? groups)
+            options.drawPlan(
+                features: chosenFeatures.isEmpty ? nil : Set(chosenFeatures), groups: shards ?? groups,
+                drills: AllDrills())
         }
         if plan == nil, owners ?? (features.isEmpty && !choosesOtherWork) {
             options.drawOwners(isCertain: owners == true)

@@ -1,4 +1,5 @@
 import Foundation
+import RaftoralDrills
 import XCTest
 
 @testable import RaftoralSimulator
@@ -52,13 +53,13 @@ final class CommandCoverageTests: XCTestCase {
             XCTAssertGreaterThan(run(options, "races").executionsEnded, Race.Kind.allCases.count)
         }
         var validators = SimulationOptions(seed: 1)
-        validators.plan = try Plan("nodes 1 shards 1 archive false\n1 0 drill swiftControls\n")
+        validators.plan = try Plan("nodes 1 shards 1 archive false\n1 0 drill swiftControls\n", drills: AllDrills())
         _ = run(validators, "validators")
         var deploys = SimulationOptions(seed: 1)
-        deploys.plan = try Plan("nodes 1 shards 1 archive false\n1 0 drill declaredOverrides\n")
+        deploys.plan = try Plan("nodes 1 shards 1 archive false\n1 0 drill declaredOverrides\n", drills: AllDrills())
         _ = run(deploys, "deploys")
         var outcomes = SimulationOptions(seed: 1)
-        outcomes.plan = try Plan("nodes 1 shards 2 archive false\n1 0 drill outcomes\n")
+        outcomes.plan = try Plan("nodes 1 shards 2 archive false\n1 0 drill outcomes\n", drills: AllDrills())
         _ = run(outcomes, "outcomes")
         var steps = SimulationOptions(seed: 2)
         steps.plan = try Plan(

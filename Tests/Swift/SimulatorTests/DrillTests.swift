@@ -1,5 +1,6 @@
 import XCTest
 
+@testable import RaftoralDrills
 @testable import RaftoralSimulator
 
 final class DrillTests: XCTestCase {
@@ -18,5 +19,12 @@ final class DrillTests: XCTestCase {
             }
         }
         XCTAssertEqual(played, Set(Drill.named.keys))
+    }
+
+    func testOnlyAPlanWithACatalogHasDrills() {
+        let seeds = UInt64(1)...20
+        XCTAssertTrue(seeds.contains { Planner.plan(seed: $0, drills: AllDrills()).has(["drill"]) })
+        XCTAssertFalse(seeds.contains { Planner.plan(seed: $0).has(["drill"]) })
+        XCTAssertThrowsError(try Plan("nodes 1 shards 1 archive false\n1 0 drill runStarts"))
     }
 }

@@ -1,6 +1,7 @@
 import RaftoralAuditor
 import RaftoralBase
 import RaftoralCluster
+import RaftoralDrills
 import XCTest
 
 @testable import RaftoralSimulator
@@ -14,19 +15,20 @@ final class PlanTests: XCTestCase {
 
     func testAPlanIsReadFromItsText() {
         for seed in UInt64(1)...20 {
-            let text = Planner.plan(seed: seed).description
-            XCTAssertEqual(try Plan(text).description, text)
+            let text = Planner.plan(seed: seed, drills: AllDrills()).description
+            XCTAssertEqual(try Plan(text, drills: AllDrills()).description, text)
             XCTAssertEqual(
-                try Plan("\u{FEFF}" + text.replacingOccurrences(of: "\n", with: "\r\n    ")).description, text)
+                try Plan("\u{FEFF}" + text.replacingOccurrences(of: "\n", with: "\r\n    "), drills: AllDrills())
+                    .description, text)
         }
     }
 
     func testAMisspeltWordOfAPlanIsNamed() {
         for (step, word) in [
             ("fly a", "fly"), ("start a plian", "plian"), ("signal a current idle,step singel", "singel"),
-            ("unpause a now", "now"),
+            ("unpause a now", "now"), ("drill runStrats", "runStrats"),
         ] {
-            XCTAssertThrowsError(try Plan("nodes 1 shards 1 archive false\n1 0 \(step)")) {
+            XCTAssertThrowsError(try Plan("nodes 1 shards 1 archive false\n1 0 \(step)", drills: AllDrills())) {
                 XCTAssert("\($0)".contains("\"\(word)\""), "\($0)")
             }
         }

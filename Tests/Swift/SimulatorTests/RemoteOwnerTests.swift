@@ -1,3 +1,4 @@
+import RaftoralDrills
 import XCTest
 
 @testable import RaftoralSimulator
@@ -89,8 +90,8 @@ final class RemoteOwnerTests: XCTestCase {
 
     func testTheDrillsOfSwiftCodeHoldInAWorker() {
         var options = SimulationOptions(seed: 1)
-        options.drawPlan(features: [.owners, .drills], groups: false)
-        XCTAssertEqual(options.plan?.count(of: "drill"), Drill.ofSwiftCode.count)
+        options.drawPlan(features: [.owners, .drills], groups: false, drills: AllDrills())
+        XCTAssertEqual(options.plan?.count(of: "drill"), AllDrills().namesForOwners.count)
         let outcome = simulate(options)
         XCTAssertNil(outcome.violation)
         XCTAssertGreaterThan(outcome.statistics.ownerCounts[.killed] ?? 0, 0)

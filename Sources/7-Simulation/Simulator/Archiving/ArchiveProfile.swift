@@ -3,8 +3,8 @@ import RaftoralCluster
 
 /// How the nodes of a simulation archive, and what the bucket does to them. Everything is small, so that images, gaps and pruning
 /// happen within seconds.
-struct ArchiveProfile {
-    var configuration = ArchiveConfiguration(location: "bucket")
+package struct ArchiveProfile {
+    package var configuration = ArchiveConfiguration(location: "bucket")
     /// Each life of a node takes one of these as its `--archive-lag-max`.
     var boundsMilliseconds: [UInt64?] = [nil]
     /// False: a node has no room for log segments that only the archive needs.

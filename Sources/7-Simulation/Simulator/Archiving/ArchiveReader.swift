@@ -9,14 +9,14 @@ import RaftoralStorageTesting
 
 /// Runs one command of `raftoral archive` on a copy of the bucket. It has a world of its own, so that nothing is pruned meanwhile,
 /// and every refusal is an error.
-struct ArchiveReader {
+package struct ArchiveReader {
     static let rule = "an extract has the cluster's state at its index"
 
     private let world = SimulatedWorld(seed: 1)
     private let loop: SimulatedLoop
-    let chain: ArchiveChain
+    package let chain: ArchiveChain
 
-    init(_ archive: SimulatedArchive, _ clusterID: String, _ group: GroupID = .firstWorkflows) {
+    package init(_ archive: SimulatedArchive, _ clusterID: String, _ group: GroupID = .firstWorkflows) {
         loop = SimulatedLoop(world: world, host: "reader")
         let store = SimulatedBucket.Client(SimulatedBucket(world, objects: archive.bucket.objects), on: loop)
         chain = ArchiveChain(
@@ -75,7 +75,7 @@ struct ArchiveReader {
     }
 
     /// An extract at the time of an entry has that entry and nothing later. One millisecond before, it lacks the entry.
-    func problem(restoringToTimeOf index: LogIndex, _ limits: Limits) -> String? {
+    package func problem(restoringToTimeOf index: LogIndex, _ limits: Limits) -> String? {
         problem {
             let entry = try await extract(.index(index), limits)
             // The first entries of a cluster have no time.
@@ -95,7 +95,7 @@ struct ArchiveReader {
         }
     }
 
-    func extract(_ target: ReplayTarget, _ limits: Limits) async throws -> ArchivePoint {
+    package func extract(_ target: ReplayTarget, _ limits: Limits) async throws -> ArchivePoint {
         let network = SimulatedNetwork(world: world)
         let environment = loop.environment(network: network.interface(of: loop), disk: FaultDisk(), randomSeed: 1)
         return try await Extraction.run(
@@ -105,7 +105,7 @@ struct ArchiveReader {
     }
 
     /// Returns the first problem that `archive verify` reports.
-    func verify() -> String? {
+    package func verify() -> String? {
         problem {
             let verification = Verification(chain, executor: loop) { _ in }
             try await verification.run()
@@ -113,7 +113,7 @@ struct ArchiveReader {
         }
     }
 
-    func problem(_ command: @escaping () async throws -> String?) -> String? {
+    package func problem(_ command: @escaping () async throws -> String?) -> String? {
         var problem: String? = "the command does not end"
         loop.run { do { problem = try await command() } catch { problem = "\(error)" } }
         while world.step(until: .seconds(3_600)) {}

@@ -3,19 +3,19 @@ import RaftoralBase
 
 /// Sees every change of one group's folder in the bucket, and so knows the true chain: the log objects that were not below the
 /// floor when they were created.
-final class ChainChecker {
+package final class ChainChecker {
     static let chainRule = "the archive is one chain that ends at its seal"
     static let acceptanceRule = "only objects of the chain are accepted"
     static let imageRule = "the archive can be restored at every moment"
 
-    let names: ObjectNames
+    package let names: ObjectNames
     /// The chain that the first link continues after a split.
     var source: ChainChecker?
     /// The pruned links stay here.
-    private(set) var links: [ObjectHeader] = []
-    private(set) var floor: LogIndex = 1
+    package private(set) var links: [ObjectHeader] = []
+    package private(set) var floor: LogIndex = 1
     /// The images that have a manifest now.
-    private(set) var images: [ImageName] = []
+    package private(set) var images: [ImageName] = []
     /// The images that have lost a part while they were above the floor.
     private var swept: Set<ImageName> = []
     private let codec = ObjectCodec(keys: .plain, location: "bucket")
@@ -25,7 +25,7 @@ final class ChainChecker {
         (names, self.checker) = (ObjectNames(clusterID: clusterID, group: group), checker)
     }
 
-    var lastIndex: LogIndex { links.last?.last ?? 0 }
+    package var lastIndex: LogIndex { links.last?.last ?? 0 }
     var seal: ObjectHeader? { links.last?.kind == .seal ? links.last : nil }
     /// Every chain begins with a gap, which does not count.
     var gapCount: Int { links.dropFirst().count { $0.kind == .gap } }

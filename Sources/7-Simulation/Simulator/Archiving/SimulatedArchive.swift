@@ -5,11 +5,11 @@ import RaftoralClusterViews
 @_spi(Simulation) import RaftoralNode
 
 /// The bucket of a simulation, the archivers that write to it, and the checks of what it holds.
-final class SimulatedArchive {
+package final class SimulatedArchive {
     static let catchUpRule = "the archive catches up"
 
-    var profile: ArchiveProfile
-    let bucket: SimulatedBucket
+    package var profile: ArchiveProfile
+    package let bucket: SimulatedBucket
     let keys: ArchiveKeys
     let bugs: InjectedBugs
     /// The largest bound that any node has had; nil once a node has had none.
@@ -37,7 +37,7 @@ final class SimulatedArchive {
         bucket.didDelete = { [unowned self] name in chain(containing: name).didDelete(name) }
     }
 
-    func chain(of clusterID: String, _ group: GroupID = .firstWorkflows) -> ChainChecker {
+    package func chain(of clusterID: String, _ group: GroupID = .firstWorkflows) -> ChainChecker {
         let chain = chains["\(clusterID)/\(group)"] ?? ChainChecker(clusterID, group, checker)
         chains["\(clusterID)/\(group)"] = chain
         return chain

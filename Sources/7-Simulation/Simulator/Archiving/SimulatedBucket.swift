@@ -1,7 +1,7 @@
 import RaftoralBase
 
 /// An object store that keeps its promises, and is as unreliable as they allow. Each request takes effect at one moment.
-final class SimulatedBucket {
+package final class SimulatedBucket {
     /// Of 1,000 requests, how many meet each mishap while `isRough` holds.
     struct Mishaps {
         /// The request fails without an effect.
@@ -55,7 +55,7 @@ final class SimulatedBucket {
         hasLostObjects = true
     }
 
-    func names(under prefix: String) -> [String] { objects.keys.filter { $0.hasPrefix(prefix) }.sorted() }
+    package func names(under prefix: String) -> [String] { objects.keys.filter { $0.hasPrefix(prefix) }.sorted() }
 
     private func meets(_ perMille: Int) -> Bool { isRough() && random.chance(perMille: perMille) }
 

@@ -6,8 +6,8 @@ import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// Carries out a plan on a simulated cluster, and has the auditor judge what the clients and workers have seen.
-final class Examination {
-    let plan: Plan
+package final class Examination {
+    package let plan: Plan
     let outside: Outside
     let clients: Clients
     let workers: Workers
@@ -15,7 +15,7 @@ final class Examination {
     let app: App?
     private(set) lazy var lastingFaults = LastingFaults(self)
     /// A promotion replaces it.
-    var cluster: Simulation
+    package var cluster: Simulation
     var replacedCluster: Simulation?
     var releaseCounts = (sent: 0, answered: 0)
     private var runs: [Run] = []
@@ -56,7 +56,7 @@ final class Examination {
         }
     }
 
-    var hasFailed: Bool { cluster.checker.violation != nil || isStopped }
+    package var hasFailed: Bool { cluster.checker.violation != nil || isStopped }
 
     func run() -> SimulationOutcome {
         // Nodes on other threads of the process read this flag, so a simulation without the bug must not write it.
@@ -223,13 +223,13 @@ final class Examination {
 
     // MARK: - For actions
 
-    func wait(for goal: String, seconds: UInt64 = 120, until isReached: () -> Bool) {
+    package func wait(for goal: String, seconds: UInt64 = 120, until isReached: () -> Bool) {
         guard !cluster.pass(.seconds(seconds), until: { hasFailed || isReached() }) else { return }
         cluster.checker.fail("liveness", "waited in vain for \(goal); \(cluster.whatIsMissing)")
     }
 
     /// Lets time pass until the clients have done this.
-    func perform(_ body: @escaping () async -> Void) {
+    package func perform(_ body: @escaping () async -> Void) {
         var isDone = false
         clients.machine.loop.run {
             await body()
@@ -295,7 +295,7 @@ extension SimulationOptions {
         options.register = { [hasSwiftObjects = plan.hasSwiftObjects] registry, effects in
             SwiftCode.register(in: &registry, effects)
             if hasSwiftObjects { SwiftCounter.register(in: &registry, effects) }
-            if isDrill { SwiftStage.register(in: &registry) }
+            if isDrill { plan.drills?.register(in: &registry) }
         }
         guard plan.hasGroups else { return options }
         var groups = GroupProfile()

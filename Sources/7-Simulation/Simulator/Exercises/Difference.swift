@@ -1,13 +1,15 @@
 /// Says how a value differs from its prediction. Whole messages are too long to read, so it names the fields that differ.
-struct Difference: CustomStringConvertible {
+package struct Difference: CustomStringConvertible {
     private var parts: [String] = []
 
     /// A value whose text has at most so many characters is shown whole.
     private static let characterCountMax = 400
 
-    init<Value: Equatable>(_ subject: String, _ found: Value, _ predicted: Value) { add(subject, found, predicted) }
+    package init<Value: Equatable>(_ subject: String, _ found: Value, _ predicted: Value) {
+        add(subject, found, predicted)
+    }
 
-    var description: String { parts.joined(separator: "; ") }
+    package var description: String { parts.joined(separator: "; ") }
 
     private mutating func add<Value: Equatable>(_ path: String, _ found: Value, _ predicted: Any) {
         guard found != predicted as? Value else { return }

@@ -7,14 +7,14 @@ import RaftoralTemporalMessages
 
 // The namespace, the workflows and the workers of an exercise.
 extension Exercise {
-    typealias WorkflowTask = Temporal.PollWorkflowTaskQueueResponse
-    typealias ActivityTask = Temporal.PollActivityTaskQueueResponse
+    package typealias WorkflowTask = Temporal.PollWorkflowTaskQueueResponse
+    package typealias ActivityTask = Temporal.PollActivityTaskQueueResponse
 
     static let taskTimeout = Temporal.Duration(milliseconds: ScenarioClient.taskTimeoutMilliseconds)
 
     var ownsNamespace: Bool { namespace != defaultNamespace }
 
-    func createNamespace(retention: Temporal.Duration = Script.forever, exports: Bool = false) async throws {
+    package func createNamespace(retention: Temporal.Duration = Script.forever, exports: Bool = false) async throws {
         namespace = name
         var request = Temporal.RegisterNamespaceRequest(
             namespace: name, workflowExecutionRetentionPeriod: retention,
@@ -40,14 +40,14 @@ extension Exercise {
         cluster.checker.groups.range(of: namespace, hash: StableHash.workflow(id, in: namespace))
     }
 
-    func startRequest(_ id: String) -> Temporal.StartWorkflowExecutionRequest {
+    package func startRequest(_ id: String) -> Temporal.StartWorkflowExecutionRequest {
         .init(
             namespace: namespace, workflowID: id, workflowType: .init(name: name), taskQueue: .init(name: name),
             workflowTaskTimeout: Self.taskTimeout, requestID: "start-\(id)")
     }
 
     /// The activity is retried without end, so no fault makes it fail.
-    func activityRequest(_ id: String) -> Temporal.StartActivityExecutionRequest {
+    package func activityRequest(_ id: String) -> Temporal.StartActivityExecutionRequest {
         let activity = Temporal.ScheduleActivityTaskCommandAttributes(retried: id, queue: name)
         return .init(
             namespace: namespace, requestID: id, activityID: id, activityType: activity.activityType,
@@ -55,13 +55,13 @@ extension Exercise {
             heartbeatTimeout: activity.heartbeatTimeout, retryPolicy: activity.retryPolicy)
     }
 
-    func signal(_ id: String, _ text: String) async throws {
+    package func signal(_ id: String, _ text: String) async throws {
         let request = Temporal.SignalWorkflowExecutionRequest(
             namespace: namespace, workflowExecution: .init(workflowID: id), signalName: text, requestID: text)
         try await send(request, unless: .notFound)
     }
 
-    func terminate(_ id: String, runID: String = "") async throws {
+    package func terminate(_ id: String, runID: String = "") async throws {
         let run = Temporal.WorkflowExecution(workflowID: id, runID: runID)
         try await send(
             Temporal.TerminateWorkflowExecutionRequest(namespace: namespace, workflowExecution: run), unless: .notFound)
@@ -70,20 +70,21 @@ extension Exercise {
     /// Ends the runs, unless the deletion of the namespace will.
     func discard(_ ids: [String]) async throws { for id in ids where !ownsNamespace { try await terminate(id) } }
 
-    func describe(_ id: String, runID: String = "") async throws -> Temporal.DescribeWorkflowExecutionResponse? {
+    package func describe(_ id: String, runID: String = "") async throws -> Temporal.DescribeWorkflowExecutionResponse?
+    {
         let run = Temporal.WorkflowExecution(workflowID: id, runID: runID)
         return try await send(
             Temporal.DescribeWorkflowExecutionRequest(namespace: namespace, execution: run), unless: .notFound)
     }
 
-    func describeActivity(_ id: String, runID: String = "") async throws -> Temporal.ActivityExecutionInfo? {
+    package func describeActivity(_ id: String, runID: String = "") async throws -> Temporal.ActivityExecutionInfo? {
         let request = Temporal.DescribeActivityExecutionRequest(
             namespace: namespace, activityID: id, runID: runID, includeHeartbeatDetails: true)
         return try await send(request, unless: .notFound)?.info
     }
 
     /// Returns the sorted workflow ids of its runs that match the filter.
-    func list(_ filter: String) async throws -> [String] {
+    package func list(_ filter: String) async throws -> [String] {
         var request = Temporal.ListWorkflowExecutionsRequest(
             namespace: namespace, query: "WorkflowType = '\(name)' AND \(filter)")
         var ids: [String] = []
@@ -159,13 +160,13 @@ extension Exercise {
 
     /// Returns whether the result was acknowledged.
     @discardableResult
-    func complete(_ task: ActivityTask, with result: String = "") async throws -> Bool {
+    package func complete(_ task: ActivityTask, with result: String = "") async throws -> Bool {
         try await answer(
             Temporal.RespondActivityTaskCompletedRequest(
                 taskToken: task.taskToken, result: Temporal.payloads(text: result), namespace: namespace)) != nil
     }
 
-    func fail(_ task: ActivityTask, isFinal: Bool = false) async throws {
+    package func fail(_ task: ActivityTask, isFinal: Bool = false) async throws {
         let failure = Temporal.Failure(
             message: "planned", failureInfo: .applicationFailureInfo(.init(nonRetryable: isFinal)))
         try await answer(
@@ -173,7 +174,7 @@ extension Exercise {
                 taskToken: task.taskToken, failure: failure.encoded(), namespace: namespace))
     }
 
-    func heartbeat(_ task: ActivityTask) async throws -> Temporal.RecordActivityTaskHeartbeatResponse? {
+    package func heartbeat(_ task: ActivityTask) async throws -> Temporal.RecordActivityTaskHeartbeatResponse? {
         try await answer(
             Temporal.RecordActivityTaskHeartbeatRequest(
                 taskToken: task.taskToken, details: Temporal.payloads(text: "beat"), namespace: namespace))

@@ -9,34 +9,34 @@ import RaftoralTransport
 ///
 /// A call is repeated until it has an answer, and a lost copy may act after later calls. A check must allow for that, or depend on
 /// `doubtCount`. A check of order or duration depends on `isCalm`.
-final class Exercise {
+package final class Exercise {
     /// The run in which it takes part.
-    struct Host {
+    package struct Host {
         let loop: SimulatedLoop
-        let environment: Environment
+        package let environment: Environment
         let cluster: () -> Simulation
         /// A restore or a promotion may have undone acknowledged calls.
         var hasRewound: () -> Bool = { false }
         /// Trouble that the cluster's own notion of calm leaves out.
         var isTroubled: () -> Bool = { false }
         let onWait: (_ goal: String) -> Void
-        let onFailure: (_ detail: String) -> Void
+        package let onFailure: (_ detail: String) -> Void
     }
 
     /// The exercise has ended, has failed, or can predict nothing more.
-    struct Over: Error {}
+    package struct Over: Error { package init() {} }
 
     /// Also the name of its task queue and of its workflow type, and the beginning of its ids.
-    let name: String
-    let host: Host
-    var namespace = defaultNamespace
-    var random: SeededRandom
+    package let name: String
+    package let host: Host
+    package var namespace = defaultNamespace
+    package var random: SeededRandom
     /// The authenticated caller of its calls.
     var principal: String?
     /// The client's writes whose outcome is unknown.
-    private(set) var doubtCount = 0
+    package private(set) var doubtCount = 0
     /// False once only the deletion of its namespace is left.
-    var hasWorkers = true
+    package var hasWorkers = true
     /// The cluster may refuse the commands of its workers.
     var mayFillHistories = false
     private var calmSince: Nanoseconds
@@ -55,30 +55,30 @@ final class Exercise {
         calmSince = host.cluster().world.now
     }
 
-    var cluster: Simulation { host.cluster() }
-    var now: Nanoseconds { cluster.world.now }
+    package var cluster: Simulation { host.cluster() }
+    package var now: Nanoseconds { cluster.world.now }
     /// Nothing has gone wrong since the exercise began. Once false, it stays so.
-    var isCalm: Bool {
+    package var isCalm: Bool {
         if host.isTroubled() || !cluster.isCalm(since: calmSince) { isDisturbed = true }
         return !isDisturbed
     }
     /// Some rules of order hold only within a shard.
-    var isSpread: Bool { cluster.checker.groups.spread.contains(namespace) }
+    package var isSpread: Bool { cluster.checker.groups.spread.contains(namespace) }
 
-    func pick<Value>(_ values: Value...) -> Value { values[random.draw(0...values.count - 1)] }
+    package func pick<Value>(_ values: Value...) -> Value { values[random.draw(0...values.count - 1)] }
 
-    func close() {
+    package func close() {
         isOver = true
         for (_, connection) in connections.sorted(by: { $0.key < $1.key }) { connection.close() }
     }
 
     // MARK: - Checks
 
-    func require(_ condition: Bool, _ problem: @autoclosure () -> String) throws {
+    package func require(_ condition: Bool, _ problem: @autoclosure () -> String) throws {
         if !condition { try report(problem()) }
     }
 
-    func report(_ problem: String?) throws {
+    package func report(_ problem: String?) throws {
         guard let problem else { return }
         try checkIsOn()
         host.onFailure(problem)
@@ -86,14 +86,14 @@ final class Exercise {
         throw Over()
     }
 
-    func expect<Value: Equatable>(_ subject: String, _ found: Value, is predicted: Value) throws {
+    package func expect<Value: Equatable>(_ subject: String, _ found: Value, is predicted: Value) throws {
         try require(found == predicted, Difference(subject, found, predicted).description)
     }
 
     /// The host reports a wait that outlasts the recovery from all faults.
-    func wait(for goal: @autoclosure () -> String, calmSeconds: UInt64 = 8, until isReached: () async throws -> Bool)
-        async throws
-    {
+    package func wait(
+        for goal: @autoclosure () -> String, calmSeconds: UInt64 = 8, until isReached: () async throws -> Bool
+    ) async throws {
         let begin = now
         var pause: UInt64 = 40
         while try await !isReached() {
@@ -107,7 +107,7 @@ final class Exercise {
         }
     }
 
-    func wait<Value: Equatable>(
+    package func wait<Value: Equatable>(
         for subject: String, toBe predicted: Value, calmSeconds: UInt64 = 8, _ read: () async throws -> Value
     ) async throws {
         var found = predicted
@@ -117,7 +117,7 @@ final class Exercise {
         }
     }
 
-    func sleep(milliseconds: UInt64) async throws {
+    package func sleep(milliseconds: UInt64) async throws {
         await completed { resume in
             _ = host.environment.clock.schedule(after: .milliseconds(milliseconds)) { resume(()) }
         }
@@ -125,10 +125,10 @@ final class Exercise {
     }
 
     /// A group's clock that is ahead of its leader's time of day stands still for about 10 ms once a second: see `ClusterClock.lead`.
-    func waitForLaterTimestamp() async throws { try await sleep(milliseconds: 20) }
+    package func waitForLaterTimestamp() async throws { try await sleep(milliseconds: 20) }
 
     /// Lets the last fault pass, if that takes only a moment. Call it before anything else.
-    func awaitCalm() async throws {
+    package func awaitCalm() async throws {
         let time = cluster.disturbedUntil + Simulation.settlingTime
         if now < time, cluster.disturbedUntil <= now { try await sleep(milliseconds: (time - now) / 1_000_000 + 1) }
         calmSince = now
@@ -140,7 +140,7 @@ final class Exercise {
 
     /// - Parameter line: calls with the same number share a connection. The client has 0, and workers have negative ones.
     /// - Parameter isExpected: any other lasting failure breaks the rule.
-    func call<Request: MethodRequest>(
+    package func call<Request: MethodRequest>(
         _ request: Request, line: Int = 0, isPoll: Bool = false, isExpected: (GRPCStatus) -> Bool
     ) async throws -> Result<Request.Answer, GRPCStatus> {
         var pause: UInt64 = 100
@@ -184,24 +184,24 @@ final class Exercise {
     }
 
     @discardableResult
-    func send<Request: MethodRequest>(_ request: Request) async throws -> Request.Answer {
+    package func send<Request: MethodRequest>(_ request: Request) async throws -> Request.Answer {
         try await call(request) { _ in false }.get()
     }
 
     /// Returns nil if the call is refused with this code.
     @discardableResult
-    func send<Request: MethodRequest>(_ request: Request, unless code: GRPCCode, line: Int = 0) async throws -> Request
-        .Answer?
+    package func send<Request: MethodRequest>(_ request: Request, unless code: GRPCCode, line: Int = 0) async throws
+        -> Request.Answer?
     {
         let result = try await call(request, line: line) { $0.code == code }
         return try? result.get()
     }
 
-    func expectRefusal<Request: MethodRequest>(of request: Request, with code: GRPCCode) async throws {
+    package func expectRefusal<Request: MethodRequest>(of request: Request, with code: GRPCCode) async throws {
         try require(await send(request, unless: code) == nil, "\(Request.methodPath) succeeds, predicted \(code)")
     }
 
-    func spawn(_ body: @escaping () async throws -> Void) { host.loop.run { try? await body() } }
+    package func spawn(_ body: @escaping () async throws -> Void) { host.loop.run { try? await body() } }
 
     /// Keeps one poll open until the exercise ends, and handles the answers side by side.
     func serve<Request: MethodRequest>(_ poll: Request, _ handle: @escaping (Request.Answer) async throws -> Void) {

@@ -91,7 +91,7 @@ struct QuotaExercise {
 }
 
 extension Exercise {
-    func setLimits(_ limits: [NamespaceLimit: Int]) async throws {
+    package func setLimits(_ limits: [NamespaceLimit: Int]) async throws {
         let values = Dictionary(uniqueKeysWithValues: limits.map { ($0.rawValue, Int64($1)) })
         try await send(SetNamespaceLimitsRequest(namespace: namespace, limits: values))
     }

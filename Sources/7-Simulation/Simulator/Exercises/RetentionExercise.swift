@@ -6,10 +6,10 @@ import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// Runs end in a namespace with a short retention.
-struct RetentionExercise {
+package struct RetentionExercise {
     let client: Exercise
 
-    static let retentionMillisecondsMin = 2_000
+    package static let retentionMillisecondsMin = 2_000
 
     /// Ended runs go, but not early, and their ids are free again. Open runs stay.
     func playExpiry() async throws {

@@ -2,13 +2,13 @@ import RaftoralBase
 import RaftoralTemporalMessages
 
 /// A client that also acts as a worker of its namespace. It builds the requests here, and sends them over its own connection.
-protocol WorkerRequests {
+package protocol WorkerRequests {
     var namespace: String { get }
 }
 
 extension WorkerRequests {
     /// - Parameter key: says which formats of functions the worker reads.
-    func workflowPoll(_ queue: String, by identity: String = "", key: String = "", deployment: [UInt8] = [])
+    package func workflowPoll(_ queue: String, by identity: String = "", key: String = "", deployment: [UInt8] = [])
         -> Temporal.PollWorkflowTaskQueueRequest
     {
         .init(
@@ -17,7 +17,7 @@ extension WorkerRequests {
     }
 
     /// - Parameter rate: the tasks per second to which the worker limits the queue.
-    func activityPoll(_ queue: String, by identity: String = "", rate: Double? = nil, deployment: [UInt8] = [])
+    package func activityPoll(_ queue: String, by identity: String = "", rate: Double? = nil, deployment: [UInt8] = [])
         -> Temporal.PollActivityTaskQueueRequest
     {
         .init(
@@ -25,7 +25,7 @@ extension WorkerRequests {
             taskQueueMetadata: rate.map { .init(maxTasksPerSecond: .init(value: $0)) }, deploymentOptions: deployment)
     }
 
-    func completion(
+    package func completion(
         of task: Exercise.WorkflowTask, _ commands: [Temporal.Command.Attributes] = [], by identity: String = ""
     ) -> Temporal.RespondWorkflowTaskCompletedRequest {
         .init(

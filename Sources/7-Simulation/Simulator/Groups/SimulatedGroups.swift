@@ -6,7 +6,7 @@ import RaftoralMessages
 import RaftoralProtobuf
 
 /// The operator who starts spare nodes, adds groups, splits them and aborts splits, and the faults that aim at the steps of a split.
-final class SimulatedGroups {
+package final class SimulatedGroups {
     static let endRule = "every split ends"
     /// The namespace of the second ledger.
     static let tenant = "tenant"

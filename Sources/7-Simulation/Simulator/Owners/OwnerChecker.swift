@@ -9,7 +9,7 @@ import RaftoralWorkflows
 /// Compares what workers execute with what the log has made of their runs at that very moment.
 ///
 /// Nodes have no lease, and one that is cut off executes its former runs. So only the attempts of workers are judged by the log.
-final class OwnerChecker {
+package final class OwnerChecker {
     static let leaseRule = "no attempt begins on a worker after its run has moved"
     static let recordRule = "a worker never executes a recorded step"
     static let singleRule = "a single attempt never runs twice"
@@ -17,7 +17,7 @@ final class OwnerChecker {
     static let poisonRule = "a poisonous run ends few workers in a row, and reaches no node after two"
 
     /// Within this time after a fault, the cluster has dealt with the loss of a worker.
-    static let lossTime = Nanoseconds.seconds(12)
+    package static let lossTime = Nanoseconds.seconds(12)
     /// In a calm cluster they are 3. A slow trial or a new leader may leave a loss without its proof.
     private static let trapCountMax = 6
     private static let trapCountBeforeTrial = 2

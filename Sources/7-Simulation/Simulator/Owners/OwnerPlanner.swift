@@ -13,13 +13,11 @@ struct OwnerPlanner {
     init(seed: UInt64) { random = SimulatedWorld(seed: seed).random("plan of owners") }
 
     /// - Parameter others: the further features that are chosen.
-    static func plan(seed: UInt64, beside others: Set<Feature>, shards: Bool?) -> Plan {
+    static func plan(seed: UInt64, beside others: Set<Feature>, shards: Bool?, drills: (any DrillCatalog)?) -> Plan {
         var planner = OwnerPlanner(seed: seed)
         if others.isEmpty { return planner.drawOwnPlan(seed: seed, shards: shards) }
-        var plan =
-            others == [.drills]
-            ? Drill.plan(seed: seed, of: Drill.ofSwift, shards: shards)
-            : Planner.plan(seed: seed, features: others, shards: shards)
+        let drilled = others == [.drills] ? drills?.plan(seed: seed, onlySwift: true, shards: shards) : nil
+        var plan = drilled ?? Planner.plan(seed: seed, features: others, shards: shards)
         planner.add(to: &plan)
         return plan
     }
@@ -65,8 +63,8 @@ struct OwnerPlanner {
     mutating func add(to plan: inout Plan) {
         guard !plan.hasApp else { return }
         guard plan.has(["drill"]) else { return addSteps(to: &plan, until: plan.steps.last?.milliseconds ?? 0) }
-        guard plan.has("swiftSteps") else { return }
-        plan.steps.removeAll { !Drill.ofSwiftCode.map(\.name).contains($0[0]) }
+        guard let names = plan.drills?.namesForOwners, names.contains(where: { plan.has($0) }) else { return }
+        plan.steps.removeAll { !names.contains($0[0]) }
         plan.steps.insert(Plan.Step(number: 0, milliseconds: 0, words: ["useOwners", "1", "bareNodes"]), at: 0)
     }
 

@@ -2,8 +2,8 @@ import RaftoralBase
 import RaftoralRemoteRuntime
 
 /// The machine of a Swift worker. A supervisor starts its process again when that has ended.
-final class RemoteOwner {
-    enum Trouble: String, CaseIterable {
+package final class RemoteOwner {
+    package enum Trouble: String, CaseIterable {
         /// The process finishes its steps, and hands its runs on.
         case stopped
         case killed

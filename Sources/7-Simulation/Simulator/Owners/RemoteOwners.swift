@@ -6,7 +6,7 @@ import RaftoralRuntime
 import RaftoralTemporalMessages
 
 /// The Swift workers of a simulation, and the operator who looks after them. They outlast restores and promotions.
-final class RemoteOwners {
+package final class RemoteOwners {
     /// Whose nodes the workers find by their name for the cluster. A promotion replaces it.
     unowned var cluster: Simulation { didSet { watchCluster() } }
     private(set) var machines: [RemoteOwner] = []
@@ -66,7 +66,7 @@ final class RemoteOwners {
     }
 
     /// Starts the workers of a namespace, and lets time pass until the cluster knows their code.
-    func serve(_ namespace: String, shardCount: Int = 1) {
+    package func serve(_ namespace: String, shardCount: Int = 1) {
         let added = (1...setup.workerCount).map { RemoteOwner("o\(machines.count + $0)", in: namespace, self) }
         machines += added
         for machine in added { machine.start() }
@@ -78,12 +78,12 @@ final class RemoteOwners {
         cluster.checker.fail("liveness", "the workers of \(namespace) get no sessions; \(cluster.whatIsMissing)")
     }
 
-    func retire(_ namespace: String) {
+    package func retire(_ namespace: String) {
         for machine in machines where machine.namespace == namespace { machine.retire() }
     }
 
     /// - Parameter choice: selects a worker. Nil: all suffer.
-    func inflict(_ trouble: RemoteOwner.Trouble, for duration: Nanoseconds, choice: UInt64?) {
+    package func inflict(_ trouble: RemoteOwner.Trouble, for duration: Nanoseconds, choice: UInt64?) {
         var random = SeededRandom(seed: choice ?? 0)
         let running = machines.filter { $0.life?.loop.phase == .running }
         let victims = choice == nil ? running : [random.pick(running)].compactMap { $0 }

@@ -5,8 +5,9 @@ extension Plan {
     }
 
     /// Reads the text of `description`.
-    package init(_ text: String) throws(Mistake) {
+    package init(_ text: String, drills: (any DrillCatalog)? = nil) throws(Mistake) {
         self.init()
+        self.drills = drills
         let lines = text.drop { $0 == "\u{FEFF}" }.split(whereSeparator: \.isNewline).map {
             $0.split(whereSeparator: \.isWhitespace).map(String.init)
         }
@@ -23,7 +24,11 @@ extension Plan {
             guard line.count > 2, let number = UInt32(line[0]), let time = UInt32(line[1]) else {
                 throw Mistake(description: "begin the line \(quoted) with a number, a time and an action")
             }
-            let parameters = [.word(Action.all.map(\.name))] + (Action.named[line[2]]?.parameters ?? [])
+            var parameters = [.word(Action.all.map(\.name))] + (Action.named[line[2]]?.parameters ?? [])
+            if line[2] == Action.drill.name {
+                guard let drills else { throw Mistake(description: "the line \(quoted) needs a catalog of drills") }
+                parameters.append(.word(drills.names))
+            }
             if let problem = Self.problem(in: line[2...], parameters) {
                 throw Mistake(description: "in the line \(quoted), \(problem)")
             }

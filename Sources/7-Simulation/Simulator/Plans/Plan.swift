@@ -9,7 +9,7 @@ import RaftoralBase
 package struct Plan: Sendable, CustomStringConvertible {
     package struct Step: Sendable {
         /// Tags what the step's calls leave in histories. `repeat` names a step by it.
-        let number: Int
+        package let number: Int
         /// After the beginning of the work, not counting the steps that the others wait for.
         let milliseconds: UInt64
         /// The name of an action, and its arguments.
@@ -19,19 +19,21 @@ package struct Plan: Sendable, CustomStringConvertible {
         /// Only for an action that has one.
         var cast: Cast { Cast(of: self[0]) }
         var tag: String { "t\(number)" }
-        subscript(argument: Int) -> String { argument + 1 < words.count ? words[argument + 1] : "" }
+        package subscript(argument: Int) -> String { argument + 1 < words.count ? words[argument + 1] : "" }
 
         /// The arguments from this one on.
         func rest(from argument: Int) -> String { words.dropFirst(argument + 1).joined(separator: " ") }
     }
 
     /// The size of each group.
-    var nodeCount = 3
-    var shardCount = 1
-    var hasArchive = false
+    package var nodeCount = 3
+    package var shardCount = 1
+    package var hasArchive = false
     package var steps: [Step] = []
+    /// The catalog plays the steps `drill`. A plan without one has no such steps.
+    package var drills: (any DrillCatalog)?
 
-    init() {}
+    package init() {}
 
     package var description: String {
         let lines = steps.map { "\($0.number) \($0.milliseconds) \($0.words.joined(separator: " "))" }
@@ -64,5 +66,5 @@ package struct Plan: Sendable, CustomStringConvertible {
     }
 
     var usesNexus: Bool { has("operation", "startOperation") }
-    var hasGroups: Bool { shardCount > 1 || count(of: "split") > 0 }
+    package var hasGroups: Bool { shardCount > 1 || count(of: "split") > 0 }
 }

@@ -19,16 +19,19 @@ struct Planner {
 
     /// - Parameter chosen: nil if the seed chooses the features.
     /// - Parameter shards: whether the cluster has several groups; nil if the seed decides.
-    static func plan(seed: UInt64, features chosen: Set<Feature>? = nil, shards: Bool? = nil) -> Plan {
+    /// - Parameter drills: without a catalog, no seed draws drills.
+    static func plan(
+        seed: UInt64, features chosen: Set<Feature>? = nil, shards: Bool? = nil, drills: (any DrillCatalog)? = nil
+    ) -> Plan {
         if let chosen, chosen.contains(.owners) {
-            return OwnerPlanner.plan(seed: seed, beside: chosen.subtracting([.owners]), shards: shards)
+            return OwnerPlanner.plan(seed: seed, beside: chosen.subtracting([.owners]), shards: shards, drills: drills)
         }
         var kind = SimulatedWorld(seed: seed).random("kind of plan")
         if chosen?.contains(where: \.isOfBadDays) ?? kind.chance(perMille: badDaysPerMille) {
             return BadDayPlanner.plan(seed: seed, features: chosen, shards: shards)
         }
-        if chosen.map({ $0 == [.drills] }) ?? kind.chance(perMille: drillsPerMille) {
-            return Drill.plan(seed: seed, shards: shards)
+        if let drills, chosen.map({ $0 == [.drills] }) ?? kind.chance(perMille: drillsPerMille) {
+            return drills.plan(seed: seed, onlySwift: false, shards: shards)
         }
         var objects = ObjectPlanner(seed: seed, features: chosen)
         var planner = Planner(random: SimulatedWorld(seed: seed).random("plan"), objects.drawOtherFeatures())

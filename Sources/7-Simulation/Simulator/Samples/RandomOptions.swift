@@ -6,22 +6,22 @@ import RaftoralTemporalMessages
 
 /// Draws the options of samples. No two fields get the same value, so a server that mixes them up is found out.
 /// With any random options, a sample ends or becomes idle within seconds, without any further call.
-final class RandomOptions {
+package final class RandomOptions {
     /// No rate or version of the plan applies to the activities on this queue.
     static let queue = "samples"
 
     private var random: SeededRandom
 
-    init(seed: UInt64) { random = SeededRandom(seed: seed) }
+    package init(seed: UInt64) { random = SeededRandom(seed: seed) }
 
-    func chance(_ percent: Int) -> Bool { random.chance(perMille: 10 * percent) }
-    func number(_ range: ClosedRange<Int>) -> Int { random.draw(range) }
+    package func chance(_ percent: Int) -> Bool { random.chance(perMille: 10 * percent) }
+    package func number(_ range: ClosedRange<Int>) -> Int { random.draw(range) }
     func one<Value>(of values: [Value]) -> Value { values[number(0...values.count - 1)] }
-    func word() -> String { String(random.next() >> 40, radix: 36) }
-    func payloads() -> [UInt8] { Temporal.payloads(text: word()) }
+    package func word() -> String { String(random.next() >> 40, radix: 36) }
+    package func payloads() -> [UInt8] { Temporal.payloads(text: word()) }
     func type() -> Temporal.WorkflowType { .init(name: Predictions.samplePrefix + one(of: ["", "A", "B"])) }
 
-    func span(_ milliseconds: ClosedRange<Int>, percent: Int = 100) -> Temporal.Duration? {
+    package func span(_ milliseconds: ClosedRange<Int>, percent: Int = 100) -> Temporal.Duration? {
         chance(percent) ? .init(milliseconds: Int64(number(milliseconds))) : nil
     }
 
@@ -32,17 +32,17 @@ final class RandomOptions {
     }
 
     /// A header has the encoding of a memo.
-    func header() -> [UInt8] { Temporal.Memo(fields: ["trace": json("\"\(word())\"").encoded()]).encoded() }
+    package func header() -> [UInt8] { Temporal.Memo(fields: ["trace": json("\"\(word())\"").encoded()]).encoded() }
     /// User metadata with only a summary have the encoding of one payload in a list.
-    func userMetadata() -> [UInt8] { payloads() }
-    func links() -> [[UInt8]] {
+    package func userMetadata() -> [UInt8] { payloads() }
+    package func links() -> [[UInt8]] {
         [Temporal.Link(variant: .workflow(.init(namespace: "other", workflowID: word(), runID: word()))).encoded()]
     }
     func priority() -> [UInt8] {
         Temporal.Priority(priorityKey: one(of: [0, 0, 1, 2]), fairnessKey: chance(20) ? word() : "").encoded()
     }
 
-    func memo(removes: Bool = false) -> Temporal.Memo {
+    package func memo(removes: Bool = false) -> Temporal.Memo {
         var memo = Temporal.Memo()
         for _ in 0..<2 {
             memo.fields[one(of: ["x", "y", "z"])] = json(removes && chance(30) ? "null" : "\"\(word())\"").encoded()
@@ -50,7 +50,7 @@ final class RandomOptions {
         return memo
     }
 
-    func attributes(removes: Bool = false) -> Temporal.SearchAttributes {
+    package func attributes(removes: Bool = false) -> Temporal.SearchAttributes {
         let all = [
             ("Color", "Keyword", "\"\(one(of: ["red", "redder", "Red", "blue"]))\""),
             ("Amount", "Int", "\(number(-3...12))"),
@@ -90,7 +90,7 @@ final class RandomOptions {
     }
 
     /// Only its orders end such a run, and no other run follows it.
-    func start(_ id: String, tag: String, orders: String) -> Temporal.StartWorkflowExecutionRequest {
+    package func start(_ id: String, tag: String, orders: String) -> Temporal.StartWorkflowExecutionRequest {
         .init(
             namespace: defaultNamespace, workflowID: id, workflowType: type(),
             taskQueue: .init(name: WorkflowCode.queue),

@@ -7,14 +7,14 @@ import RaftoralTemporalMessages
 
 // The namespace, the workflows and the workers of an exercise.
 extension Exercise {
-    typealias WorkflowTask = Temporal.PollWorkflowTaskQueueResponse
-    typealias ActivityTask = Temporal.PollActivityTaskQueueResponse
+    package typealias WorkflowTask = Temporal.PollWorkflowTaskQueueResponse
+    package typealias ActivityTask = Temporal.PollActivityTaskQueueResponse
 
     static let taskTimeout = Temporal.Duration(milliseconds: ScenarioClient.taskTimeoutMilliseconds)
 
     var ownsNamespace: Bool { namespace != defaultNamespace }
 
-    func createNamespace(retention: Temporal.Duration = Script.forever, exports: Bool = false) async throws {
+    package func createNamespace(retention: Temporal.Duration = Script.forever, exports: Bool = false) async throws {
         namespace = name
         var request = Temporal.RegisterNamespaceRequest(
             namespace: name, workflowExecutionRetentionPeriod: retention,
@@ -40,14 +40,14 @@ extension Exercise {
         cluster.checker.groups.range(of: namespace, hash: StableHash.workflow(id, in: namespace))
     }
 
-    func startRequest(_ id: String) -> Temporal.StartWorkflowExecutionRequest {
+    package func startRequest(_ id: String) -> Temporal.StartWorkflowExecutionRequest {
         .init(
             namespace: namespace, workflowID: id, workflowType: .init(name: name), taskQueue: .init(name: name),
             workflowTaskTimeout: Self.taskTimeout, requestID: "start-\(id)")
     }
 
     /// The activity is retried without end, so no fault makes it fail.
-    func activityRequest(_ id: String) -> Temporal.StartActivityExecutionRequest {
+    package func activityRequest(_ id: String) -> Temporal.StartActivityExecutionRequest {
         let activity = Temporal.ScheduleActivityTaskCommandAttributes(retried: id, queue: name)
         return .init(
             namespace: namespace, requestID: id, activityID: id, activityType: activity.activityType,
@@ -55,13 +55,13 @@ extension Exercise {
             heartbeatTimeout: activity.heartbeatTimeout, retryPolicy: activity.retryPolicy)
     }
 
-    func signal(_ id: String, _ text: String) async throws {
+    package func signal(_ id: String, _ text: String) async throws {
         let request = Temporal.SignalWorkflowExecutionRequest(
             namespace: namespace, workflowExecution: .init(workflowID: id), signalName: text, requestID: text)
         try await send(request, unless: .notFound)
     }
 
-    func terminate(_ id: String, runID: String = "") async throws {
+    package func terminate(_ id: String, runID: String = "") async throws {
         let run = Temporal.WorkflowExecution(workflowID: id, runID: runID)
         try await send(
             Temporal.TerminateWorkflowExecutionRequest(namespace: namespace, workflowExecution: run), unless: .notFound)
@@ -70,20 +70,21 @@ extension Exercise {
     /// Ends the runs, unless the deletion of the namespace will.
     func discard(_ ids: [String]) async throws { for id in ids where !ownsNamespace { try await terminate(id) } }
 
-    func describe(_ id: String, runID: String = "") async throws -> Temporal.DescribeWorkflowExecutionResponse? {
+    package func describe(_ id: String, runID: String = "") async throws -> Temporal.DescribeWorkflowExecutionResponse?
+    {
         let run = Temporal.WorkflowExecution(workflowID: id, runID: runID)
         return try await send(
             Temporal.DescribeWorkflowExecutionRequest(namespace: namespace, execution: run), unless: .notFound)
     }
 
-    func describeActivity(_ id: String, runID: String = "") async throws -> Temporal.ActivityExecutionInfo? {
+    package func describeActivity(_ id: String, runID: String = "") async throws -> Temporal.ActivityExecutionInfo? {
         let request = Temporal.DescribeActivityExecutionRequest(
             namespace: namespace, activityID: id, runID: runID, includeHeartbeatDetails: true)
         return try await send(request, unless: .notFound)?.info
     }
 
     /// Returns the sorted workflow ids of its runs that match the filter.
-    func list(_ filter: String) async throws -> [String] {
+    package func list(_ filter: String) async throws -> [String] {
         var request = Temporal.ListWorkflowExecutionsRequest(
             namespace: namespace, query: "WorkflowType = '\(name)' AND \(filter)")
         var ids: [String] = []
@@ -113,11 +114,7 @@ extension Exercise {
         deployment: [UInt8] = [], key: String = "",
         _ decide: @escaping (_ id: String, WorkflowTask) throws -> Temporal.RespondWorkflowTaskCompletedRequest
     ) {
-        var poll = Temporal.PollWorkflowTaskQueueRequest(
-            namespace: namespace, taskQueue: .init(name: name, kind: .normal), identity: name,
-            deploymentOptions: deployment)
-        poll.workerInstanceKey = key
-        serve(poll) { [self] first in
+        serve(workflowPoll(name, by: name, key: key, deployment: deployment)) { [self] first in
             var task = first
             guard !task.taskToken.isEmpty else { return }
             guard !task.isEviction else {
@@ -157,21 +154,19 @@ extension Exercise {
         on queue: String? = nil, rate: Double? = nil, deployment: [UInt8] = [],
         _ work: @escaping (ActivityTask) async throws -> Void
     ) {
-        var poll = Temporal.PollActivityTaskQueueRequest(
-            namespace: namespace, taskQueue: .init(name: queue ?? name, kind: .normal), deploymentOptions: deployment)
-        poll.taskQueueMetadata = rate.map { .init(maxTasksPerSecond: .init(value: $0)) }
+        let poll = activityPoll(queue ?? name, rate: rate, deployment: deployment)
         serve(poll) { if !$0.taskToken.isEmpty { try await work($0) } }
     }
 
     /// Returns whether the result was acknowledged.
     @discardableResult
-    func complete(_ task: ActivityTask, with result: String = "") async throws -> Bool {
+    package func complete(_ task: ActivityTask, with result: String = "") async throws -> Bool {
         try await answer(
             Temporal.RespondActivityTaskCompletedRequest(
                 taskToken: task.taskToken, result: Temporal.payloads(text: result), namespace: namespace)) != nil
     }
 
-    func fail(_ task: ActivityTask, isFinal: Bool = false) async throws {
+    package func fail(_ task: ActivityTask, isFinal: Bool = false) async throws {
         let failure = Temporal.Failure(
             message: "planned", failureInfo: .applicationFailureInfo(.init(nonRetryable: isFinal)))
         try await answer(
@@ -179,7 +174,7 @@ extension Exercise {
                 taskToken: task.taskToken, failure: failure.encoded(), namespace: namespace))
     }
 
-    func heartbeat(_ task: ActivityTask) async throws -> Temporal.RecordActivityTaskHeartbeatResponse? {
+    package func heartbeat(_ task: ActivityTask) async throws -> Temporal.RecordActivityTaskHeartbeatResponse? {
         try await answer(
             Temporal.RecordActivityTaskHeartbeatRequest(
                 taskToken: task.taskToken, details: Temporal.payloads(text: "beat"), namespace: namespace))

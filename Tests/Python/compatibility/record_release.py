@@ -13,6 +13,7 @@ import pytest
 
 from compatibility import (
     recorded_clusters,
+    recorded_contract,
     recorded_corrections,
     recorded_features,
     recorded_guarantees,
@@ -23,7 +24,9 @@ from compatibility import (
     recorded_steps,
     recorded_swift,
     recorded_swift_calls,
+    recorded_swift_contract,
     recorded_temporal,
+    recorded_workers,
     replayed_rows,
     stored_features,
     stored_objects,
@@ -149,7 +152,7 @@ def test_record_the_log_of_the_features(processes):
     def workload(recorder):
         for workloads in (
             recorded_jobs, recorded_corrections, recorded_guarantees, recorded_steps, recorded_swift_calls, recorded_objects,
-            recorded_features,
+            recorded_contract, recorded_swift_contract, recorded_features,
         ):
             play(recorder, workloads.SCENARIOS)
 
@@ -174,7 +177,8 @@ def covered_variants():
     return set()
 
 
-@pytest.mark.parametrize("scenario", recorded_clusters.SCENARIOS + recorded_recoveries.SCENARIOS + recorded_outages.SCENARIOS)
+@pytest.mark.parametrize(
+    "scenario", recorded_clusters.SCENARIOS + recorded_recoveries.SCENARIOS + recorded_outages.SCENARIOS + recorded_workers.SCENARIOS)
 def test_record_an_archived_log(processes, scenario, covered_variants):
     states = scenario(processes).finish(covered_variants)
     folder = new_folder(f"archived-logs/{scenario.__name__.replace('_', '-')}")

@@ -216,7 +216,8 @@ def moves(processes):
     fill_shop(cluster)
     cluster.command("export", "--move", "--to", "another", "--force", "--out", "undone.jsonl", *SHOP)
     cluster.command("export", "--undo", "--yes", *SHOP)
-    cluster.command("export", "--move", "--to", "another", "--force", "--out", "shop.jsonl", *SHOP)
+    target = ("--to", cluster.entry.status().cluster_id, "--to-namespace", "moved")
+    cluster.command("export", "--move", *target, "--force", "--out", "shop.jsonl", *SHOP)
     cluster.note("runs are held")
     cluster.command("export", "--finish", "shop.jsonl", "--yes", *SHOP)
     cluster.note("the namespace is closed")
@@ -343,10 +344,10 @@ def callers_and_repairs(processes):
         run.step(activity("2", retry_policy={"maximum_attempts": 1}))
         run.fail_activity(run.poll_activity())
         run.step(fail())
-    as_ada("workflow", "reset", "repaired", "--yes")
+    as_ada("workflow", "reset", "repaired", "--yes", "--allow-repeats")
     cluster.workflow("paused by a job", "default").begin(activity("1"))
-    for action, name in [("retry", "repaired by a job"), ("pause-activities", "paused by a job")]:
-        as_ada("batch", "start", action, "--query", f"WorkflowId = '{name}'", "--reason", "why", "--yes", "--wait")
+    for action, name in [(("retry", "--allow-repeats"), "repaired by a job"), (("pause-activities",), "paused by a job")]:
+        as_ada("batch", "start", *action, "--query", f"WorkflowId = '{name}'", "--reason", "why", "--yes", "--wait")
     return cluster
 
 

@@ -36,7 +36,8 @@ COMMANDS = {
     "StartNexusOperationExecution": {110}, "RequestCancelNexusOperationExecution": {111},
     "TerminateNexusOperationExecution": {112}, "DeleteNexusOperationExecution": {113},
     "CreateLimit": {40}, "CreateRate": {40}, "StartBatchAnswer": {43}, "StartBatchDismissal": {43}, "StartBatchReset": {43},
-    "AnswerStep": {500}, "DismissFailure": {520}, "FinishStep": {580}, "DeleteObject": {601},
+    "AnswerStep": {500}, "DismissFailure": {520}, "FinishStep": {580}, "DeleteObject": {601}, "LiftOverride": {720},
+    "CorrectObject": {780},
 }
 RESULT_FIELDS = (
     "run_id", "started", "revision", "swapped", "existed", "success", "reset_history_event_id", "cancel_requested",

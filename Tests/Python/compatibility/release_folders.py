@@ -1,10 +1,13 @@
-"""The folders with the stored data of releases: those in Tests/Releases, and one in the reference data."""
+"""The folders with the stored data of releases: those in Tests/Releases, and some in the reference data."""
 
 from compatibility.releases import RELEASES
 from support.reference_data import reference_folder
 
-# It has all forms of stored data. The folders of the reference data for earlier releases equal those in Tests/Releases.
-REFERENCE = "reference/c115e7a5"
+# The release whose workers and clients must work with this version.
+PREVIOUS_RELEASE = "f52dc2b2"
+# These have all forms of stored data. The folders of the reference data for earlier releases equal those in Tests/Releases.
+REFERENCE_RELEASES = ["c115e7a5", "f52dc2b2"]
+REFERENCES = [f"reference/{release}" for release in REFERENCE_RELEASES]
 
 
 def releases_with(name):
@@ -14,4 +17,4 @@ def releases_with(name):
 
 def folder_of(release):
     """Call it within a test, which may be skipped for lack of the reference data."""
-    return reference_folder("compat") / release.removeprefix("reference/") if release == REFERENCE else RELEASES / release
+    return reference_folder("compat") / release.removeprefix("reference/") if release in REFERENCES else RELEASES / release

@@ -11,7 +11,7 @@ import pytest
 import raftoral_pb2 as pb
 
 from compatibility import stored_features, stored_objects, stored_runs
-from compatibility.release_folders import REFERENCE, folder_of, releases_with
+from compatibility.release_folders import REFERENCES, folder_of, releases_with
 from compatibility.releases import RELEASES, read_json, unpack
 from compatibility.stored_swift import Stored, check_requests, check_variables, check_workflows, describe
 from migration.export_sides import redirect
@@ -19,6 +19,8 @@ from storage.store_checks import copied_store
 from support.nodes import PATIENCE, failure, free_port, json_payload, wait_for, wait_for_voters
 
 TEN_YEARS_MS = 315_360_000_000
+# They have the same workloads as the recordings in Tests/Releases.
+SECOND_RECORDINGS = [REFERENCES[0], *(pytest.param(release, marks=pytest.mark.variant) for release in REFERENCES[1:])]
 
 
 @pytest.fixture
@@ -103,7 +105,7 @@ def open_stored(processes, folder, form):
 
 @pytest.mark.parametrize(
     ("release", "form"),
-    [("8b00aee", "backup"), ("343bc61", "stopped"), *((release, "killed") for release in ("95044a7", "c35b7949", "daaa9716", "c115e7a5"))])
+    [("8b00aee", "backup"), ("343bc61", "stopped"), *((release, "killed") for release in ("95044a7", "c35b7949", "daaa9716", "c115e7a5", "f52dc2b2"))])
 def test_the_usage_includes_the_histories_that_a_release_has_stored(processes, release, form):
     node = open_stored(processes, RELEASES / release, form)
 
@@ -119,7 +121,7 @@ def test_the_usage_includes_the_histories_that_a_release_has_stored(processes, r
 
 
 @pytest.mark.parametrize("form", ["killed", "stopped", "backup"])
-@pytest.mark.parametrize("release", [*releases_with("expected.json.gz"), REFERENCE])
+@pytest.mark.parametrize("release", [*releases_with("expected.json.gz"), *SECOND_RECORDINGS])
 def test_official_workers_finish_the_workflows_that_a_release_has_stored(processes, release, form):
     folder = folder_of(release)
     node, expected = open_stored(processes, folder, form), read_json(folder / "expected.json.gz")
@@ -127,7 +129,7 @@ def test_official_workers_finish_the_workflows_that_a_release_has_stored(process
 
 
 @pytest.mark.parametrize("form", ["features-killed", "features-backup"])
-@pytest.mark.parametrize("release", [*releases_with("features-expected.json.gz"), REFERENCE])
+@pytest.mark.parametrize("release", [*releases_with("features-expected.json.gz"), *SECOND_RECORDINGS])
 def test_the_features_that_a_release_has_stored_continue(processes, release, form):
     folder = folder_of(release)
     node, expected = open_stored(processes, folder, form), read_json(folder / "features-expected.json.gz")

@@ -10,15 +10,15 @@ import tempfile
 import pytest
 
 from compatibility import stored_features, stored_groups, stored_runs
-from compatibility.release_folders import REFERENCE, folder_of, releases_with
+from compatibility.release_folders import REFERENCES, folder_of, releases_with
 from compatibility.releases import read_json, unpack
 from migration.export_sides import redirect
 from support.nodes import PATIENCE, free_port, wait_for
 
 KEY = "test-archive.key"
 ARCHIVE = ("--archive", "archive", "--archive-key-file", KEY)
-# The stored namespace has this relative path.
-COLD = ("--cold-storage", "cold", "--cold-storage-plain", "--min-retention", "1s")
+# These releases have stored plain cold storage, and the export of a move. Later ones have encrypted files, and a copy.
+EARLY_RELEASES = {"c35b7949", "daaa9716", "c115e7a5"}
 
 
 class Site:
@@ -28,6 +28,9 @@ class Site:
         self.processes, self.release, self.directory = processes, release, processes.directory
         self.expected = read_json(release / "groups-expected.json.gz")
         shutil.copy(release / KEY, self.directory)
+        self.cold_key = () if release.name in EARLY_RELEASES else ("--cold-storage-key-file", KEY)
+        # The stored namespace has this relative path.
+        self.cold = ("--cold-storage", "cold", *(self.cold_key or ["--cold-storage-plain"]), "--min-retention", "1s")
 
     def unpack(self, *names):
         for name in names:
@@ -45,7 +48,7 @@ class Site:
     def restore(self, name, *flags):
         port = free_port()
         self.command("restore", "--drill", "--from", "backup", "--data-dir", name, "--address", f"127.0.0.1:{port}", *flags)
-        return self.processes.node("--data-dir", name, *COLD, port=port).wait_until_running()
+        return self.processes.node("--data-dir", name, *self.cold, port=port).wait_until_running()
 
     def release_work(self, node):
         wait_for("the release", lambda: self.processes.run("release", "--yes", "--address", node.address)[0] == 0)
@@ -69,7 +72,7 @@ def finish(work):
     asyncio.run(asyncio.wait_for(work, PATIENCE))
 
 
-@pytest.fixture(params=[*releases_with("groups-expected.json.gz"), REFERENCE])
+@pytest.fixture(params=[*releases_with("groups-expected.json.gz"), *REFERENCES])
 def site(request, processes):
     return Site(processes, folder_of(request.param))
 
@@ -100,7 +103,7 @@ def test_a_killed_standby_is_promoted(processes, site):
 
 def test_killed_groups_continue_their_workflows_and_their_archive(processes, site, stored_ports):
     site.unpack("groups-killed", "groups-archive", "cold")
-    flags = (*ARCHIVE, *COLD, "--archive-lag-max", "10s")
+    flags = (*ARCHIVE, *site.cold, "--archive-lag-max", "10s")
     nodes = [processes.node("--data-dir", name, *flags, port=port) for name, port in stored_ports.items()]
     for node in nodes:
         node.wait_until_running()
@@ -140,6 +143,8 @@ def test_an_export_is_imported(processes, site):
     [node] = processes.cluster(1)
     redirect(site.directory / "shop.jsonl", node)
     site.command("import", "--namespace", "shop", "--from", "shop.jsonl", "--address", node.address)
+    if site.release.name not in EARLY_RELEASES:
+        site.command("import", "--namespace", "shop", "--held", "release", "--yes", "--address", node.address)
     finish(stored_groups.finish_shop(node, site.expected))
 
 
@@ -148,5 +153,5 @@ def test_cold_storage_is_imported(processes, site):
     [node] = processes.cluster(1)
     [runs] = site.directory.glob("cold/runs/*")
     site.command("namespace", "create", "past", "--retention", "forever", "--address", node.address)
-    site.command("import", "--namespace", "past", "--from", runs, "--address", node.address)
+    site.command("import", "--namespace", "past", "--from", runs, *site.cold_key, "--address", node.address)
     finish(stored_groups.check_past(node, site.expected))

@@ -245,8 +245,9 @@ let package = Package(
 
         // Nodes and workers with Swift code, for Tests/Python.
         program("order-service", "Tests/Programs/OrderService", "S3 Testing"),
-        // The node that finishes the Swift runs of a release.
-        program("unfinished-runs", "Tests/Releases/c115e7a5/unfinished/Swift", "Raftoral"),
+        // The nodes that finish the Swift runs of each release.
+        program("unfinished-runs-c115e7a5", "Tests/Releases/c115e7a5/unfinished/Swift", "Raftoral"),
+        program("unfinished-runs-f52dc2b2", "Tests/Releases/f52dc2b2/unfinished/Swift", "Raftoral Worker"),
         // The core against recorded traces.
         .target(
             name: "RaftoralRaftTrace", dependencies: dependencies("Base Raft"), path: "Tests/Swift/RaftTrace",

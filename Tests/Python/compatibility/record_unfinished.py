@@ -36,7 +36,7 @@ def store(processes, node, path):
         print(run.execution.workflow_id, "is open, with", run.history_length, "events")
     processes.end_all()
     with tarfile.open(path, "x:xz") as archive:
-        for name in "data", "store", "mail", "ledger":
+        for name in "data", "store", "mail", "databases", "ledger":
             if (processes.directory / name).exists():
                 archive.add(processes.directory / name, name)
 
@@ -75,9 +75,9 @@ def test_record_functions(program, processes, tmp_path_factory, folder, name):
 
 def test_record_swift(program, processes, tmp_path_factory, folder):
     (processes.directory / "ledger").touch()
-    services = Processes(program.parent / unfinished_swift.PROGRAM, processes.directory)
+    services = Processes(unfinished_swift.program_of(folder, program), processes.directory)
     try:
-        node, _open_calls = unfinished_swift.begin(processes, services)
+        node, _open_calls = unfinished_swift.begin(processes, services, folder)
         wait_until_quiet(node)
         store(services, node, folder / "swift.tar.xz")
     finally:

@@ -7,12 +7,19 @@ import tarfile
 import pytest
 
 from compatibility import unfinished_runs, unfinished_swift
+from compatibility.release_folders import REFERENCE_RELEASES
 from compatibility.releases import RELEASES
 from functions.sites import PYTHON, node_command
 from support.nodes import PATIENCE, Processes
 from support.reference_data import REPOSITORY, reference_folder
 
-each_release = pytest.mark.parametrize("folder", sorted(RELEASES.glob("*/unfinished")), ids=lambda folder: folder.parent.name)
+FOLDERS = sorted(RELEASES.glob("*/unfinished"))
+RECORDINGS = [
+    pytest.param(folder, name, id=f"{name}-{folder.parent.name}")
+    for folder in FOLDERS
+    for name, (_, file) in unfinished_runs.PROGRAMS.items()
+    if (folder / file).exists()
+]
 # The script unpacks with the filter "fully_trusted". The Python of Debian 12 has no filters, and always unpacks in that way.
 WITHOUT_FILTERS = """
 import runpy, sys, tarfile
@@ -29,29 +36,29 @@ def compare(found, path):
         assert found[part] == expected, part
 
 
-@each_release
 @pytest.mark.parametrize("cache", [pytest.param(1000, id="cached"), pytest.param(0, id="uncached", marks=pytest.mark.variant)])
-@pytest.mark.parametrize("name", unfinished_runs.PROGRAMS)
+@pytest.mark.parametrize(("folder", "name"), RECORDINGS)
 def test_functions_and_agents_end_as_in_their_release(processes, folder, name, cache):
     compare(unfinished_runs.finish(processes, folder, name, cache=cache), folder / f"{name}.json")
 
 
-@each_release
+@pytest.mark.parametrize("folder", FOLDERS, ids=lambda folder: folder.parent.name)
 def test_swift_runs_end_as_in_their_release(program, processes, folder):
-    services = Processes(program.parent / unfinished_swift.PROGRAM, processes.directory)
+    services = Processes(unfinished_swift.program_of(folder, program), processes.directory)
     try:
         compare(unfinished_swift.finish(processes, services, folder), folder / "swift.json")
     finally:
         services.end_all()
 
 
-def test_the_functions_of_the_reference_data_end_as_in_their_release(program, tmp_path):
+@pytest.mark.parametrize("release", REFERENCE_RELEASES)
+def test_the_functions_of_the_reference_data_end_as_in_their_release(program, tmp_path, release):
     reference = reference_folder("compat")
     node_command()
     with tarfile.open(package := tmp_path / "raftoral.tar", "w") as archive:
         for name in "package.json", "dist":
             archive.add(REPOSITORY / "SDKs/TypeScript" / name, f"package/{name}")
     variables = [f"RAFTORAL={program}", f"RAFTORAL_NPM={package}", f"TMPDIR={tmp_path}"]
-    command = ["env", *variables, *PYTHON, "-c", WITHOUT_FILTERS, reference / "stored_functions.py", "check", reference / "c115e7a5"]
+    command = ["env", *variables, *PYTHON, "-c", WITHOUT_FILTERS, reference / "stored_functions.py", "check", reference / release]
     done = subprocess.run(command, capture_output=True, text=True, timeout=3 * PATIENCE, check=False)
     assert done.returncode == 0 and "32 of 32 " in done.stdout, done.stdout + done.stderr

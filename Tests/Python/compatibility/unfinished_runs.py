@@ -12,7 +12,12 @@ from support.nodes import PATIENCE, Program
 from support.temporal_player import Player
 
 # The language and the file of each recording's program.
-PROGRAMS = {"python": ("python", "functions.py"), "typescript": ("typescript", "functions.js"), "agents": ("python", "agents_app.py")}
+PROGRAMS = {
+    "python": ("python", "functions.py"),
+    "typescript": ("typescript", "functions.js"),
+    "agents": ("python", "agents_app.py"),
+    "transactions": ("python", "transactions_app.py"),
+}
 
 
 def unpack_sdk(release, language, folder):

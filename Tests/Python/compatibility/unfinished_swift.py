@@ -8,22 +8,34 @@ from compatibility.releases import unpack
 from compatibility.unfinished_runs import ledger
 from support.nodes import PATIENCE, json_payload, wait_for
 
-PROGRAM = "unfinished-runs"
 KINDS = [
     "ids", "positions", "values", "saga", "cancelled", "compensating", "children", "timers", "branches", "updates", "continued",
     "paused", "interrupted", "doubt", "held",
 ]  # fmt: skip
 # A strict run stalls at a step that is repeated without an id.
-RUNS = {
-    f"{type.lower()}-{kind}": (type, kind)
-    for type in ("Strict", "Default", "Closure")
-    for kind in KINDS
-    if (type, kind) != ("Strict", "positions")
+STRICT_KINDS = [kind for kind in KINDS if kind != "positions"]
+# For each release, the types of its program, and the kinds of their runs.
+TYPES = {
+    "c115e7a5": {"Strict": STRICT_KINDS, "Default": KINDS, "Closure": KINDS},
+    "f52dc2b2": {
+        "Default": [*STRICT_KINDS, "expires", "transfer"],
+        "Lenient": ["positions", "values", "saga"],
+        "Remote": [*STRICT_KINDS, "expires", "transfer", "queued"],
+    },
 }
 INVOICE = {
     "due": 900_000_000.123456, "total": 1.5, "raw": "/wA=", "tags": ["c", "a", "b"],
     "sizes": {"1": {"small": {}}, "2": {"large": {"kilograms": 0.1}}},
 }  # fmt: skip
+
+
+def program_of(folder, program):
+    """The target of Package.swift that has the code in this folder is built beside `raftoral`."""
+    return program.parent / f"unfinished-runs-{folder.parent.name}"
+
+
+def runs_of(folder):
+    return {f"{type.lower()}-{kind}": (type, kind) for type, kinds in TYPES[folder.parent.name].items() for kind in kinds}
 
 
 def signal(node, id, name, value=True):
@@ -43,12 +55,14 @@ def command(processes, node, *words):
     return out
 
 
-def begin(processes, services):
+def begin(processes, services, folder):
     """Returns the node, and the calls that are still open."""
     node, calls = services.node("--bootstrap").wait_until_running(), []
-    for id, (type, kind) in RUNS.items():
+    wait_for("the worker has registered", lambda: "Remote" in command(processes, node, "worker", "list"))
+    for id, (type, kind) in runs_of(folder).items():
         scene = json_payload(json.dumps({"kind": kind, "invoice": INVOICE}))
-        node.workflows.StartWorkflow(pb.StartWorkflowRequest(workflow_id=id, workflow_type=type, input=scene), timeout=PATIENCE)
+        options = {"timeout_milliseconds": 60_000} if kind == "expires" else None
+        node.workflows.StartWorkflow(pb.StartWorkflowRequest(workflow_id=id, workflow_type=type, input=scene, options=options), timeout=PATIENCE)
         if kind == "values":
             for _ in range(2):
                 signal(node, id, "invoice", INVOICE)
@@ -94,8 +108,8 @@ def outcome(node, id):
 def finish(processes, services, folder):
     """Opens the recording, and returns what its runs do until they have ended."""
     unpack(folder / "swift.tar.xz", services.directory)
-    node = services.node().wait_until_running()
-    answers = {id: proceed(processes, node, id, kind) for id, (_, kind) in RUNS.items()}
-    results = {id: [*answers[id], outcome(node, id)] for id in RUNS}
-    results |= {f"{id}/last": [outcome(node, f"{id}/last")] for id, (_, kind) in RUNS.items() if kind == "children"}
+    node, runs = services.node().wait_until_running(), runs_of(folder)
+    answers = {id: proceed(processes, node, id, kind) for id, (_, kind) in runs.items()}
+    results = {id: [*answers[id], outcome(node, id)] for id in runs}
+    results |= {f"{id}/last": [outcome(node, f"{id}/last")] for id, (_, kind) in runs.items() if kind == "children"}
     return {"results": results, "effects": ledger(services)}

@@ -200,7 +200,7 @@ benchmarks() {
         make bench NAME=durability SCALE=0.05 && make bench NAME=workflows FLAGS="$brief" && make bench NAME=peers FLAGS="$brief" &&
         make bench NAME=workers FLAGS="$brief" && make bench NAME=web-ui && make bench NAME=growth SCALE=0.01 &&
         make bench NAME=archive SCALE=0.01 && make bench NAME=disasters &&
-        make bench NAME=features SDK=0.6.0 FLAGS="$brief" && make bench NAME=map
+        make bench NAME=features SDK=0.7.0 FLAGS="$brief" && make bench NAME=map
 }
 copies() { make bench NAME=copies && make bench NAME=large-calls; }
 tenants() { make bench NAME=tenants; }

@@ -1,6 +1,6 @@
 // Random trees of sagas and races give the same ledger through limiters that swap async contexts as through others, or stall.
 // Usage: blocks.js '{"first": 0, "count": 1}'. It prints its counts and the faults. With the option "released", the folder of
-// an older SDK, it instead checks that runs of that SDK give the same ledger if today's takes some of their tasks.
+// an older SDK, it instead checks that runs of that SDK give the same ledger if today's takes them over.
 
 const { App, Cancelled, Failed } = require("raftoral");
 const { Dice } = require("./dice");
@@ -68,14 +68,14 @@ async function program(root, nodes, style, notes) {
   });
 }
 
-/** `sdks` has the folders of releases, and `undefined` for today's SDK. The first begins the run. */
+/** `sdks` has the folders of releases, and `undefined` for today's SDK. The first begins the run, and the last ends it. */
 async function play(seed, nodes, style, sdks = [undefined], options = {}) {
   const [dice, run, ledger] = [new Dice(`events ${seed}`), new OneRun(), []];
   const notes = { races: new Map(), lost: new Set(), due: new Set(), wrong: [] };
   let deployCount = 0;
   for (let count = 0; count < TASK_COUNT_MAX; count++) {
     if (!count || !dice.below(10)) {
-      const sdk = sdks[deployCount++ % sdks.length];
+      const sdk = sdks[Math.min(deployCount++, sdks.length - 1)];
       const app = new (sdk ? require(sdk).App : App)("queue", options);
       app.function("main", (ctx) => program(ctx, nodes, style, notes));
       run.deploy(app, {}, sdk);

@@ -80,13 +80,6 @@ test("a stored call gets a date of its state as text", async () => {
   }
 });
 
-test("release 0.6 reads a date as text, and refuses a map, a set and an instance", { skip: !process.env.PREVIOUS }, () => {
-  const released = require(`${process.env.PREVIOUS}/dist/wire/rules`).STRICT;
-  const read = (value) => released.unpack(rulesOf(Money, MONEY).pack([value], "it"));
-  equal(read([5n, DAY, DAY]), [5n, DAY.toJSON(), DAY.toJSON()]);
-  for (const value of [new Map(), [new Set(), new Set()], { price: new Money(1) }]) throws(() => read(value), /malformed/);
-});
-
 test("a worker without a serializer, or whose load throws, stalls until another one comes", async () => {
   const packed = rulesOf(Money, MONEY).pack([new Money(5)], "it");
   const step = (ctx) => ctx.step("price", () => {}).catch((error) => error.details?.[0]);

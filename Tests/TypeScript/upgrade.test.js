@@ -1,4 +1,4 @@
-// Runs of older releases. The folder RELEASED has release 0.5.0, and PREVIOUS has 0.6.0.
+// Runs of older releases. The folder RELEASED has release 0.5.0, FORMAT_2 has 0.6.0, and PREVIOUS has the previous release.
 // The node has the namespaces `acme` and `small`.
 
 const { deepStrictEqual: equal, match } = require("node:assert");
@@ -10,7 +10,7 @@ const { test } = require("node:test");
 const { App, signal } = require("raftoral");
 const { OneRun } = require("./one_run");
 
-const { PREVIOUS } = process.env;
+const { FORMAT_2, PREVIOUS } = process.env;
 const schemaOf = (validate) => ({ "~standard": { validate } });
 const ANYTHING = schemaOf((value) => ({ value }));
 const NOTHING = schemaOf(() => ({ issues: [{ message: "no" }] }));
@@ -64,15 +64,15 @@ for (const [read, schema, name] of [
 ]) {
   test(`only a stored run that was not strict catches a ${name} of a value that has never fitted: ${read.name}`, async () => {
     const body = reader(read, schema);
-    const run = await answered(body, PREVIOUS);
-    for (const sdk of [undefined, undefined, PREVIOUS]) equal(await task(run, body, sdk), name);
-    for (const stalled of [await answered(body, PREVIOUS, true), await answered(body)])
+    const run = await answered(body, FORMAT_2);
+    for (let replay = 0; replay < 2; replay++) equal(await task(run, body), name);
+    for (const stalled of [await answered(body, FORMAT_2, true), await answered(body)])
       match(await task(stalled, body), /does not fit|JSON/);
   });
 }
 
 test("no run catches the error of a schema that has changed since it read the value", async () => {
-  const run = await answered(reader(ask, ANYTHING), PREVIOUS);
+  const run = await answered(reader(ask, ANYTHING), FORMAT_2);
   equal(await task(run, reader(ask, ANYTHING)), "{");
   match(await task(run, reader(ask, NOTHING)), /does not fit/);
 });
@@ -88,15 +88,15 @@ test("a stored run replays what release 0.6 has decided about a cancellation by 
     const body = (ctx, app) => ctx.onQuery("seen", () => "fits") ?? branches(ctx, (key) => pay(ctx, app, key));
     const run = new OneRun();
     const calls = () => run.all("startChildWorkflowExecutionInitiated");
-    await task(run, body, PREVIOUS, true);
+    await task(run, body, FORMAT_2, true);
     run.add("workflowExecutionCancelRequested");
     run.add("childWorkflowExecutionCompleted", { initiatedEventId: calls()[0].id });
-    for (const sdk of [PREVIOUS, undefined]) equal(await task(run, body, sdk), "fits");
+    for (const sdk of [FORMAT_2, undefined]) equal(await task(run, body, sdk), "fits");
     equal(String(calls().map((call) => call.workflowId.split("/")[3])), expected);
   }
 });
 
-test("release 0.6 stalls where a new worker has decided otherwise about such a cancellation, and a new worker continues", async () => {
+test("a stored run replays what a new worker has decided about such a cancellation", async () => {
   const body = (ctx, app) => {
     const call = (key) => ctx.child(app.remoteObject("Account", { queue: "bank" }).remoteMethod("add").of(key));
     ctx.onQuery("seen", () => "fits");
@@ -104,16 +104,15 @@ test("release 0.6 stalls where a new worker has decided otherwise about such a c
   };
   for (const strict of [true, false]) {
     const run = new OneRun();
-    await task(run, body, PREVIOUS, strict);
+    await task(run, body, FORMAT_2, strict);
     run.add("workflowExecutionCancelRequested");
     run.add("childWorkflowExecutionCompleted", { initiatedEventId: run.all("startChildWorkflowExecutionInitiated")[0].id });
     equal(await task(run, body), "fits");
-    match(await task(run, body, PREVIOUS), /TMPRL1100/);
     equal(await task(run, body), "fits");
   }
 });
 
-test("a client of release 0.6 sends a large signal to a newer run, and to its child", async (t) => {
+test("a client of the previous release sends a large signal to a new run, and to its child", async (t) => {
   const store = mkdtempSync(join(tmpdir(), "store-"));
   t.after(() => rmSync(store, { recursive: true }));
   const body = async (ctx, isChild) => {
@@ -124,7 +123,7 @@ test("a client of release 0.6 sends a large signal to a newer run, and to its ch
   const older = new (require(PREVIOUS).App)("older");
   t.after((await older.connect(undefined, { store })).close);
   const { id } = await fn.start();
-  // A query is answered only after the first workflow task, by whose flags that release would refuse the run.
+  // A query is answered only after the first workflow task, which records the run's format.
   for (const one of [id, `${id}-child`]) {
     await fn.handle(one).query("__stack_trace");
     await older
@@ -133,11 +132,6 @@ test("a client of release 0.6 sends a large signal to a newer run, and to its ch
       .signal("text", "x".repeat(3 << 20));
     equal(await outcome(fn.handle(one)), 3 << 20);
   }
-});
-
-test("release 0.6 stalls a newer run, and neither misreads nor fails it", async () => {
-  const body = reader(ask, ANYTHING);
-  for (const strict of [true, false]) match(await task(await answered(body, undefined, strict), body, PREVIOUS), /newer SDK/);
 });
 
 test("the large result of a step holds back neither children nor their signals", async (t) => {

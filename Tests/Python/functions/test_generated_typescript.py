@@ -33,7 +33,7 @@ def test_no_step_vanishes_shares_its_key_or_loses_its_compensation(tmp_path):
     assert report.pop("faults") == [] and all(report.values())
 
 
-def test_sagas_and_races_of_the_previous_release_give_one_ledger_during_a_rolling_deploy(tmp_path):
+def test_sagas_and_races_that_release_0_6_has_begun_give_its_ledger(tmp_path):
     options = {"first": 0, "count": 20 * SCALE, "released": unpacked("0.6.0", tmp_path)}
     report = json.loads(output(tmp_path, *node_command(), FOLDER / "blocks.js", json.dumps(options)))
     print(report)
@@ -48,6 +48,7 @@ def test_the_single_rules_hold(program, processes, address, tmp_path, monkeypatc
     monkeypatch.setenv("PATH", str(program.parent), prepend=":")
     monkeypatch.setenv("RAFTORAL_ADDRESS", address)
     monkeypatch.setenv("RELEASED", unpacked("0.5.0", tmp_path))
-    monkeypatch.setenv("PREVIOUS", unpacked("0.6.0", tmp_path))
+    monkeypatch.setenv("FORMAT_2", unpacked("0.6.0", tmp_path))
+    monkeypatch.setenv("PREVIOUS", unpacked("0.7.0", tmp_path))
     for name in "blocks.test.js", "ends.test.js", "keys.test.js", "replay.test.js", "types.test.js", "unfit.test.js", "upgrade.test.js":
         assert "# fail 0" in output(tmp_path, *node_command(), "--test-reporter=tap", FOLDER / name)

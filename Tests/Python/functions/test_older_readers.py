@@ -3,6 +3,7 @@
 import pytest
 import raftoral
 
+from compatibility.release_folders import PREVIOUS_RELEASE
 from compatibility.unfinished_runs import unpack_sdk
 from functions.sites import Site, failure, needs_raftoral, result
 from support.grpc_proxy import Proxy
@@ -57,7 +58,7 @@ def test_values_for_a_run_of_another_sdk_stay_in_its_history_or_are_refused(old,
 
 
 @pytest.mark.parametrize("packages", ["daaa9716"], indirect=True)
-@pytest.mark.parametrize("release", [None, "c115e7a5"], ids=["today", "0.6"])
+@pytest.mark.parametrize("release", [None, PREVIOUS_RELEASE], ids=["today", "previous"])
 def test_a_stored_run_of_0_5_0_gets_references_from_a_client(old, language, packages, release, tmp_path):
     old.configure({"store": tmp_path}, lease=2)
     released, run = old.worker(packages=packages), old.start("listens")

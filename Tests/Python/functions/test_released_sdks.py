@@ -7,12 +7,16 @@ import subprocess
 
 import pytest
 
+from compatibility.release_folders import PREVIOUS_RELEASE
 from functions.generated_programs import Generator, Judge, signals
 from functions.sites import IS_LONG, NO_STALL, Site, failure, interpreter, needs_raftoral, result
 from support.nodes import PATIENCE, wait_for
+from workflow_features.generated_workflows import paths
 
 pytestmark = needs_raftoral
-of_previous_release = pytest.mark.parametrize("packages", ["c115e7a5"], indirect=True)
+of_previous_release = pytest.mark.parametrize("packages", [PREVIOUS_RELEASE], indirect=True)
+# In the runs of all later releases, a saga within another one has to name that.
+FORMAT_1_AND_2_RELEASES = "daaa9716", "c115e7a5"
 PROGRAM_COUNT = 200 if IS_LONG else 8
 # Each prints where its SDK is, and the result of a function that sleeps for days on `raftoral test-server`.
 SKIPS_TIME = {
@@ -69,17 +73,21 @@ def test_a_released_test_helper_skips_time_on_this_program(program, language, pa
     assert path.startswith(str(packages)) and returned == "awake"
 
 
-def interrupted_program(seed):
+def interrupted_program(seed, packages):
     """It waits for the signal "upgraded" within a saga, which fails afterwards for odd seeds."""
     made = Generator(random.Random(seed))
     pause = [{"kind": "step", "name": "pauses"}, {"kind": "signal", "name": "upgraded"}]
     block = made.node("sequence", parts=[made.sequence(2), *pause, made.sequence(1), made.node("step", fails=seed % 2)])
-    return made.node("sequence", parts=[made.node("saga", parts=[block]), made.sequence(1)])
+    program = made.node("sequence", parts=[made.node("saga", parts=[block]), made.sequence(1)])
+    for *_, node in paths(program):
+        if node["kind"] == "saga" and not packages.name.endswith(FORMAT_1_AND_2_RELEASES):
+            node["namesOuter"] = True
+    return program
 
 
 def test_todays_sdk_finishes_the_runs_that_a_released_one_has_begun(site, packages):
     released = site.worker(packages=packages, grace=0)
-    programs = [interrupted_program(seed) for seed in range(PROGRAM_COUNT)]
+    programs = [interrupted_program(seed, packages) for seed in range(PROGRAM_COUNT)]
     runs = [site.start("generated", program) for program in programs]
     for run, program in zip(runs, programs, strict=True):
         for name in set(signals(program)) - {"upgraded"}:
@@ -134,7 +142,7 @@ def test_a_released_worker_and_todays_take_turns_with_generated_runs(site, packa
     # Without a cache, each task is a replay of what either SDK has written.
     site.options |= {"cache": 0}
     released = hand_over_and_back(site, packages)
-    programs = [interrupted_program(seed) for seed in range(PROGRAM_COUNT)]
+    programs = [interrupted_program(seed, packages) for seed in range(PROGRAM_COUNT)]
     runs = [site.start("generated", program) for program in programs]
     for run in runs:
         site.await_events(run, "workflow_task_completed")

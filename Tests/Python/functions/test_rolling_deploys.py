@@ -7,12 +7,13 @@ import pytest
 import raftoral
 from temporalio.api.workflowservice import v1 as service
 
+from compatibility.release_folders import PREVIOUS_RELEASE
 from functions.sites import Site, needs_raftoral, result
 from sharding.groups import Groups
 from support.nodes import PATIENCE
 
 pytestmark = needs_raftoral
-PREVIOUS_RELEASE, FORMAT_1_RELEASE = "c115e7a5", "daaa9716"
+FORMAT_1_RELEASE = "daaa9716"
 
 
 def stop(worker):
@@ -74,7 +75,7 @@ def test_workers_of_the_previous_release_and_of_today_share_the_runs_of_that_rel
             assert not site.events(run, "workflow_task_failed")
 
 
-@pytest.mark.parametrize("packages", [FORMAT_1_RELEASE, PREVIOUS_RELEASE], indirect=True)
+@pytest.mark.parametrize("packages", [FORMAT_1_RELEASE], indirect=True)
 def test_older_workers_leave_newer_runs_alone_and_continue_their_own(processes, address, language, packages):
     with concurrent.futures.ThreadPoolExecutor() as threads, Site(processes, address, language, program="jobs", lease=60) as site:
         # Without a cache, and with a queue for the steps, every task goes through a queue that both versions poll.

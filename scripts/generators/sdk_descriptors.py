@@ -27,7 +27,7 @@ METHODS = {
     "operatorservice": "DeleteNamespace",
     "testservice": "LockTimeSkipping UnlockTimeSkipping Sleep",
 }
-OWN_METHODS = """GetWorkerLimits Declare CreateLimit CreateRate SetLimit ListLimits
+OWN_METHODS = """GetWorkerLimits Declare SetLimit ListLimits
     GetWaits GetTimeline GetPausedSteps AnswerStep FinishStep ReadObject ListObjects"""
 # Raftoral's services do not import Temporal's API, so they declare these messages as bytes.
 TEMPORAL_FIELDS = {

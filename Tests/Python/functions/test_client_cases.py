@@ -89,7 +89,7 @@ def test_a_start_names_the_history_format_unless_another_sdk_may_serve_it(caller
 
 
 @needs_raftoral
-def test_a_declared_schedule_suits_release_0_6_and_keeps_what_an_operator_has_changed_there(caller, address, player):
+def test_a_declared_schedule_keeps_what_an_operator_has_changed_under_release_0_6(caller, address, player):
     def described():
         return player.call("DescribeSchedule", schedule_id=f"{player.name}/Order").schedule
 

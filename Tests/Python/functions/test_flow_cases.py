@@ -160,15 +160,9 @@ def test_a_failed_declaration_starts_nothing_and_is_repeated(site):
     await_usage(site, "convert", 2, 18)
 
 
-def test_a_cluster_that_takes_no_declarations_gets_the_missing_limits(site):
-    with Proxy(site.address, lambda call: call.fail(grpc.StatusCode.UNIMPLEMENTED) if call.method == "Declare" else None) as proxy:
-        site.worker(address=proxy.address, connects=True, starts=[["convert", "ada"]] * 3)
-        await_usage(site, "convert", 2, 1)
-
-
 @pytest.mark.parametrize("code", [grpc.StatusCode.PERMISSION_DENIED, pytest.param(grpc.StatusCode.UNIMPLEMENTED, marks=long_only)])
 def test_a_process_that_cannot_create_limits_works_only_if_it_finds_them(site, code):
-    refused = {"Declare", "CreateLimit", "CreateRate"}
+    refused = {"Declare"}
     with Proxy(site.address, lambda call: call.fail(code) if call.method in refused else None) as proxy:
         worker = site.worker(address=proxy.address)
         assert worker.wait() != 0 and "the cluster lacks limit=3 of the step queue 'model'" in worker.err.text

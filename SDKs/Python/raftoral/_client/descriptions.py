@@ -152,8 +152,7 @@ async def _wait(client: Client, run_id: str) -> WaitInfo | None:
     wait = waits[0]
     parts = [wait.summary, wait.remedy] if wait.is_stuck else [f"It waits for {wait.summary}."]
     for cause in wait.stuck_children:
-        # A node of the previous release gives no title.
-        name = (cause.title or f"child {cause.workflow_id}") + (cause.key and f" (through {cause.key})")
+        name = cause.title + (cause.key and f" (through {cause.key})")
         parts += f"It depends on {name}, which is stuck:", cause.summary, cause.remedy
     is_stuck = wait.is_stuck or bool(wait.stuck_children)
     return WaitInfo(reason=_REASONS.get(wait.reason, "Unknown"), message=" ".join(filter(None, parts)), is_stuck=is_stuck)

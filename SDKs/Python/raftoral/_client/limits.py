@@ -4,7 +4,7 @@ import asyncio
 import weakref
 from typing import Any, NamedTuple
 
-from .._errors import CallError, UsageError, ignoring
+from .._errors import CallError, UsageError
 from .._wire import schema as pb
 from .._wire.names import KEY_ATTRIBUTE
 from .client import Client
@@ -45,13 +45,6 @@ class _Setting(NamedTuple):
         if self.queue:
             return pb.RunningLimit(task_queue=self.queue, count=int(count), per_key=self.is_per_key)
         return pb.RunningLimit(workflow_type=self.function, count=int(count), attribute=KEY_ATTRIBUTE if self.is_per_key else "")
-
-    async def create(self, client: Client) -> None:
-        if self.is_rate:
-            request = pb.CreateRateRequest(task_queue=self.queue, tasks_per_second=self.value, per_key=self.is_per_key)
-            await client.call(pb.CreateRate, request)
-        else:
-            await client.call(pb.CreateLimit, pb.CreateLimitRequest(limit=self.limit(self.value)))
 
     async def overwrite(self, client: Client) -> None:
         if self.is_rate:
@@ -116,21 +109,13 @@ class Limits:
     async def _create(self, client: Client) -> None:
         settings = list(self.settings)
         try:
-            await self._add(client, settings)
+            await client.call(pb.Declare, self.request())
         except CallError as error:
             if error.code not in _CANNOT_CREATE:
                 text = f"cannot create the limits of the app '{self.app_name}' in the cluster ({error.message}), so nothing was started"
                 raise CallError(error.code, f"{text}: fix that cause, and try again") from None
             await self._require(client, settings, error)
         self.counts[client] = len(settings)
-
-    async def _add(self, client: Client, settings: list[_Setting]) -> None:
-        """A cluster that is not upgraded yet takes no declarations."""
-        with ignoring("UNIMPLEMENTED"):
-            await client.call(pb.Declare, self.request())
-            return
-        for setting in settings:
-            await setting.create(client)
 
     async def _require(self, client: Client, settings: list[_Setting], refusal: CallError) -> None:
         limits = await self._listed(client)

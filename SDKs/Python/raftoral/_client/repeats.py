@@ -53,7 +53,7 @@ def _arguments(function: Target, packed: pb.Payloads) -> dict[str, Any]:
 
 
 def _with_defaults(function: Target, packed: pb.Payloads) -> pb.Payloads:
-    """The input as release 0.6 has sent it."""
+    """The input as the stored starts of release 0.6 have it. Its bytes match even if its values have no equality."""
     parameters = function._parameters
     bound = inspect.BoundArguments(parameters.signature, collections.OrderedDict(_arguments(function, packed)))
     whole = function._rules.sorting.pack_arguments(parameters, bound.args, bound.kwargs, _WHAT)

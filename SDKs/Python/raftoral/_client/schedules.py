@@ -49,7 +49,7 @@ def _schedule(function: Target, when: str | timedelta, action: pb.NewWorkflowExe
 
 
 def declared_schedule(function: Target, when: str | timedelta) -> pb.CreateScheduleRequest:
-    """Workers of release 0.6 replace a schedule whose memo does not have their times."""
+    """The memo has the times, by which `store_declared` tells whether the code has changed them."""
     check_cron(function, when)
     app, schedule_id = function._app, f"{function._app.queue}/{function.name}"
     key = function._key_of((), {})
@@ -63,7 +63,7 @@ def declared_schedule(function: Target, when: str | timedelta) -> pb.CreateSched
 
 
 def _declared_times(schedule: pb.Schedule) -> bytes:
-    """Strict apps of release 0.6 have added a word. If that counted as a change, an upgrade would undo an operator's changes."""
+    """Schedules that strict apps of 0.6 have stored have a further word. As a change, it would undo an operator's changes."""
     return schedule.action.start_workflow.memo.fields["schedule"].data.replace(b' (strict)"', b'"')
 
 

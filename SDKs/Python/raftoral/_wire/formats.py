@@ -10,7 +10,7 @@ from .names import FORMAT_HEADER_PREFIX, SDK_PREFIX
 NEWEST_FORMAT = 3
 # The header of the oldest format that reads references. Schedules have only this one, so that they outlast a rollback.
 REFERENCES_HEADER = f"{FORMAT_HEADER_PREFIX}2"
-# The newest keeps the first task of a run from older workers. The other tells release 0.6 that it may send references to the run.
+# The newest keeps the first task of a run from older workers. The other tells TypeScript's SDK that it may send references.
 FORMAT_HEADERS = REFERENCES_HEADER, f"{FORMAT_HEADER_PREFIX}{NEWEST_FORMAT}"
 # The server gives the tasks of a run only to workers whose key ends with its format, or a newer one.
 WORKER_KEY_SUFFIX = f"/{SDK_PREFIX}{NEWEST_FORMAT}"

@@ -2878,24 +2878,6 @@ class SetLimitRequest(_Base):
 class SetLimitResponse(_Base):
     def __init__(self) -> None: ...
 
-class CreateLimitRequest(_Base):
-    limit: Final[RunningLimit]
-    namespace: str
-    def __init__(self, *, limit: RunningLimit | _Fields | None = ..., namespace: str | None = ...) -> None: ...
-
-class CreateLimitResponse(_Base):
-    def __init__(self) -> None: ...
-
-class CreateRateRequest(_Base):
-    namespace: str
-    task_queue: str
-    tasks_per_second: float
-    per_key: bool
-    def __init__(self, *, namespace: str | None = ..., task_queue: str | None = ..., tasks_per_second: float | None = ..., per_key: bool | None = ...) -> None: ...
-
-class CreateRateResponse(_Base):
-    def __init__(self) -> None: ...
-
 class DeclaredLimit(_Base):
     workflow_type: str
     task_queue: str
@@ -3228,8 +3210,6 @@ PollWorkflowExecutionUpdate: Final[Method[PollWorkflowExecutionUpdateRequest, Po
 RecordWorkerHeartbeat: Final[Method[RecordWorkerHeartbeatRequest, RecordWorkerHeartbeatResponse]]
 UpdateTaskQueueConfig: Final[Method[UpdateTaskQueueConfigRequest, UpdateTaskQueueConfigResponse]]
 SetLimit: Final[Method[SetLimitRequest, SetLimitResponse]]
-CreateLimit: Final[Method[CreateLimitRequest, CreateLimitResponse]]
-CreateRate: Final[Method[CreateRateRequest, CreateRateResponse]]
 Declare: Final[Method[DeclareRequest, DeclareResponse]]
 GetWorkerLimits: Final[Method[GetWorkerLimitsRequest, GetWorkerLimitsResponse]]
 ListLimits: Final[Method[ListLimitsRequest, ListLimitsResponse]]

@@ -98,9 +98,8 @@ async function waitOf(client: Client, runId: string): Promise<WaitInfo | undefin
     ?.waits[0];
   if (!wait) return undefined;
   const parts = wait.isStuck ? [wait.summary, wait.remedy] : [`It waits for ${wait.summary}.`];
-  for (const { title, workflowId, key, summary, remedy } of wait.stuckChildren) {
-    // A node of the previous release gives no title.
-    const name = (title || `child ${workflowId}`) + (key && ` (through ${key})`);
+  for (const { title, key, summary, remedy } of wait.stuckChildren) {
+    const name = title + (key && ` (through ${key})`);
     parts.push(`It depends on ${name}, which is stuck:`, summary, remedy);
   }
   const words = (api.WaitReason[wait.reason] ?? "UNKNOWN").split("_");

@@ -4,7 +4,7 @@ import { CallError, UsageError } from "../errors";
 import { KEY_ATTRIBUTE } from "../wire/names";
 import { has } from "../wire/protobuf";
 import { type DeclaredLimit, type RunningLimit, TaskQueueType } from "../wire/schema";
-import { type Client, codeOf, except } from "./client";
+import { type Client, codeOf } from "./client";
 
 // The largest limit, and the largest rate in attempts per second.
 const LIMIT_MAX = 2 ** 31 - 1;
@@ -47,11 +47,6 @@ class Setting {
   get declared(): DeclaredLimit {
     const { workflowType, taskQueue } = this.limit;
     return { workflowType, taskQueue, isRate: this.isRate, perKey: this.perKey, value: this.value };
-  }
-
-  create(client: Client): Promise<unknown> {
-    if (!this.isRate) return client.ask("CreateLimit", { limit: this.limit });
-    return client.ask("CreateRate", { taskQueue: this.limit.taskQueue, tasksPerSecond: this.value, perKey: this.perKey });
   }
 
   overwrite(client: Client): Promise<unknown> {
@@ -107,9 +102,7 @@ export class Limits {
   private async create(client: Client): Promise<void> {
     const settings = [...this.settings];
     try {
-      // A cluster that is not upgraded yet takes no declarations.
-      const response = await client.ask("Declare", this.request()).catch(except("UNIMPLEMENTED"));
-      if (!response) for (const setting of settings) await setting.create(client);
+      await client.ask("Declare", this.request());
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
       if (!CANNOT_CREATE.includes(error.code)) {

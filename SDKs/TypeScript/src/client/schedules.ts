@@ -63,7 +63,7 @@ function replaceSchedule(client: Client, id: string, known: api.DescribeSchedule
   return client.ask("UpdateSchedule", { ...request, schedule: { ...schedule, state, policies } });
 }
 
-/** Workers of release 0.6 replace a schedule whose memo does not have their times. */
+/** The memo has the times, by which `storeDeclared` tells whether the code has changed them. */
 export function declaredSchedule(
   scheduleId: string,
   when: string | number,
@@ -77,7 +77,7 @@ export function declaredSchedule(
   return { scheduleId, schedule: scheduleOf(when, { ...start, header, memo }, overlap) };
 }
 
-/** Strict apps of release 0.6 have added a word. If that counted as a change, an upgrade would undo an operator's changes. */
+/** Schedules that strict apps of 0.6 have stored have a further word. As a change, it would undo an operator's changes. */
 function declaredTimes(schedule: Init<api.Schedule>): string {
   return String(schedule.action?.startWorkflow?.memo?.fields?.schedule?.data).replace(/ \(strict\)"$/, '"');
 }

@@ -57,7 +57,7 @@ export function failBefore(error: unknown): never {
 
 /** With their methods. All others belong to Temporal's `WorkflowService`. */
 const SERVICES = Object.entries({
-  "raftoral.WorkflowService": ["GetWorkerLimits", "Declare", "CreateLimit", "CreateRate", "SetLimit", "ListLimits"],
+  "raftoral.WorkflowService": ["GetWorkerLimits", "Declare", "SetLimit", "ListLimits"],
   "raftoral.DiagnosisService": ["GetWaits"],
   "raftoral.StepService": ["GetPausedSteps", "AnswerStep", "FinishStep"],
   "raftoral.TimelineService": ["GetTimeline"],

@@ -7,7 +7,7 @@ import type { Payload } from "./schema";
 export const NEWEST_FORMAT = 3;
 /** Keeps a run only from workers that cannot read references. It suits starts that must outlast a rollback, as those of schedules. */
 export const REFERENCES_HEADER = `${FORMAT_HEADER_PREFIX}2`;
-/** Keep a new run from the workers of older SDKs. By the second, release 0.6 knows that it may send large values to the run. */
+/** Keep a new run from the workers of older SDKs. By the second, `readers.ts` knows that the run reads references. */
 export const FORMAT_HEADERS = { [FORMAT_HEADER_PREFIX + NEWEST_FORMAT]: {} as Payload, [REFERENCES_HEADER]: {} as Payload };
 /** The server gives the tasks of a run only to workers whose key ends with its history format, or a newer one. */
 export const WORKER_KEY_SUFFIX = `/${SDK_PREFIX}${NEWEST_FORMAT}`;

@@ -9307,7 +9307,7 @@ const ProtobufCMessageDescriptor raftoral__probe_group_request__descriptor =
   (ProtobufCMessageInit) raftoral__probe_group_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__probe_group_response__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__probe_group_response__field_descriptors[5] =
 {
   {
     "cluster_id",
@@ -9369,31 +9369,18 @@ static const ProtobufCFieldDescriptor raftoral__probe_group_response__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
-  {
-    "is_relayed",
-    6,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BOOL,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__ProbeGroupResponse, is_relayed),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
 };
 static const unsigned raftoral__probe_group_response__field_indices_by_name[] = {
   0,   /* field[0] = cluster_id */
   1,   /* field[1] = group_id */
   3,   /* field[3] = is_fit */
-  5,   /* field[5] = is_relayed */
   2,   /* field[2] = leader_node_id */
   4,   /* field[4] = log_milliseconds */
 };
 static const ProtobufCIntRange raftoral__probe_group_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__probe_group_response__descriptor =
 {
@@ -9403,7 +9390,7 @@ const ProtobufCMessageDescriptor raftoral__probe_group_response__descriptor =
   "Raftoral__ProbeGroupResponse",
   "raftoral",
   sizeof(Raftoral__ProbeGroupResponse),
-  6,
+  5,
   raftoral__probe_group_response__field_descriptors,
   raftoral__probe_group_response__field_indices_by_name,
   1,  raftoral__probe_group_response__number_ranges,

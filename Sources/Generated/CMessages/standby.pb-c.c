@@ -180,7 +180,7 @@ const ProtobufCMessageDescriptor raftoral__describe_standby_request__descriptor 
   (ProtobufCMessageInit) raftoral__describe_standby_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field_descriptors[22] =
+static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field_descriptors[21] =
 {
   {
     "token",
@@ -327,18 +327,6 @@ static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "proves",
-    13,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BOOL,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__DescribeStandbyResponse, proves),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
     "proven_id",
     14,
     PROTOBUF_C_LABEL_NONE,
@@ -450,31 +438,31 @@ static const ProtobufCFieldDescriptor raftoral__describe_standby_response__field
 static const unsigned raftoral__describe_standby_response__field_indices_by_name[] = {
   1,   /* field[1] = address */
   5,   /* field[5] = applied_index */
-  19,   /* field[19] = applied_milliseconds */
-  20,   /* field[20] = clock_milliseconds */
+  18,   /* field[18] = applied_milliseconds */
+  19,   /* field[19] = clock_milliseconds */
   2,   /* field[2] = cluster_id */
   11,   /* field[11] = group_id */
   9,   /* field[9] = highest_proposer_node_id */
-  21,   /* field[21] = holds_restored_work */
+  20,   /* field[20] = holds_restored_work */
   6,   /* field[6] = image_byte_count */
-  18,   /* field[18] = is_promised */
+  17,   /* field[17] = is_promised */
   10,   /* field[10] = key_ids */
-  16,   /* field[16] = lacks_archive */
-  17,   /* field[17] = last_link */
-  15,   /* field[15] = node_problem */
+  15,   /* field[15] = lacks_archive */
+  16,   /* field[16] = last_link */
+  14,   /* field[14] = node_problem */
   4,   /* field[4] = phase */
   7,   /* field[7] = problem */
-  14,   /* field[14] = proven_byte_count */
-  13,   /* field[13] = proven_id */
-  12,   /* field[12] = proves */
+  13,   /* field[13] = proven_byte_count */
+  12,   /* field[12] = proven_id */
   3,   /* field[3] = seal */
   0,   /* field[0] = token */
   8,   /* field[8] = will_serve */
 };
-static const ProtobufCIntRange raftoral__describe_standby_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__describe_standby_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 22 }
+  { 14, 12 },
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_standby_response__descriptor =
 {
@@ -484,10 +472,10 @@ const ProtobufCMessageDescriptor raftoral__describe_standby_response__descriptor
   "Raftoral__DescribeStandbyResponse",
   "raftoral",
   sizeof(Raftoral__DescribeStandbyResponse),
-  22,
+  21,
   raftoral__describe_standby_response__field_descriptors,
   raftoral__describe_standby_response__field_indices_by_name,
-  1,  raftoral__describe_standby_response__number_ranges,
+  2,  raftoral__describe_standby_response__number_ranges,
   (ProtobufCMessageInit) raftoral__describe_standby_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

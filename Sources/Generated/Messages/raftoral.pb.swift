@@ -1094,16 +1094,13 @@ public struct ProbeGroupResponse: WireMessage {
     public var isFit: Bool
     /// The present time of its log; 0: unknown.
     public var logMilliseconds: Int64
-    /// The probe was passed on. Nodes of 0.6 ignore a relayed answer without it.
-    public var isRelayed: Bool
 
-    public init(clusterID: String = "", groupID: GroupID = 0, leaderNodeID: NodeID = 0, isFit: Bool = false, logMilliseconds: Int64 = 0, isRelayed: Bool = false) {
+    public init(clusterID: String = "", groupID: GroupID = 0, leaderNodeID: NodeID = 0, isFit: Bool = false, logMilliseconds: Int64 = 0) {
         self.clusterID = clusterID
         self.groupID = groupID
         self.leaderNodeID = leaderNodeID
         self.isFit = isFit
         self.logMilliseconds = logMilliseconds
-        self.isRelayed = isRelayed
     }
 }
 
@@ -1126,13 +1123,11 @@ extension ProbeGroupResponse: ProtobufMessage {
             groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.ProbeGroupResponse.group_id"),
             leaderNodeID: try FieldReader.identifier(raw.pointee.leader_node_id, "raftoral.ProbeGroupResponse.leader_node_id"),
             isFit: raw.pointee.is_fit != 0,
-            logMilliseconds: raw.pointee.log_milliseconds,
-            isRelayed: raw.pointee.is_relayed != 0)
+            logMilliseconds: raw.pointee.log_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
-        if self.isRelayed { writer.varint(6, self.isRelayed ? 1 : 0) }
         if self.logMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.logMilliseconds)) }
         if self.isFit { writer.varint(4, self.isFit ? 1 : 0) }
         if self.leaderNodeID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.leaderNodeID.rawValue)) }

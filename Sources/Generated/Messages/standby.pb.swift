@@ -95,8 +95,6 @@ public struct DescribeStandbyResponse: WireMessage {
     public var keyIDs: [[UInt8]]
     /// The workflow group that it follows.
     public var groupID: GroupID
-    /// Always true: commands of 0.6 ask for no proof without it.
-    public var proves: Bool
     public var provenID: UInt64
     /// Of the proof that is under way.
     public var provenByteCount: UInt64
@@ -114,7 +112,7 @@ public struct DescribeStandbyResponse: WireMessage {
     /// False: its release lets restored work continue at once.
     public var holdsRestoredWork: Bool
 
-    public init(token: String = "", address: String = "", clusterID: String = "", seal: [UInt8] = [], phase: StandbyPhase = .catchingUp, appliedIndex: LogIndex = 0, imageByteCount: UInt64 = 0, problem: String = "", willServe: Bool = false, highestProposerNodeID: NodeID = 0, keyIDs: [[UInt8]] = [], groupID: GroupID = 0, proves: Bool = false, provenID: UInt64 = 0, provenByteCount: UInt64 = 0, nodeProblem: String = "", lacksArchive: Bool = false, lastLink: [UInt8] = [], isPromised: Bool = false, appliedMilliseconds: Int64 = 0, clockMilliseconds: Int64 = 0, holdsRestoredWork: Bool = false) {
+    public init(token: String = "", address: String = "", clusterID: String = "", seal: [UInt8] = [], phase: StandbyPhase = .catchingUp, appliedIndex: LogIndex = 0, imageByteCount: UInt64 = 0, problem: String = "", willServe: Bool = false, highestProposerNodeID: NodeID = 0, keyIDs: [[UInt8]] = [], groupID: GroupID = 0, provenID: UInt64 = 0, provenByteCount: UInt64 = 0, nodeProblem: String = "", lacksArchive: Bool = false, lastLink: [UInt8] = [], isPromised: Bool = false, appliedMilliseconds: Int64 = 0, clockMilliseconds: Int64 = 0, holdsRestoredWork: Bool = false) {
         self.token = token
         self.address = address
         self.clusterID = clusterID
@@ -127,7 +125,6 @@ public struct DescribeStandbyResponse: WireMessage {
         self.highestProposerNodeID = highestProposerNodeID
         self.keyIDs = keyIDs
         self.groupID = groupID
-        self.proves = proves
         self.provenID = provenID
         self.provenByteCount = provenByteCount
         self.nodeProblem = nodeProblem
@@ -167,7 +164,6 @@ extension DescribeStandbyResponse: ProtobufMessage {
             highestProposerNodeID: try FieldReader.identifier(raw.pointee.highest_proposer_node_id, "raftoral.DescribeStandbyResponse.highest_proposer_node_id"),
             keyIDs: try FieldReader.list(raw.pointee.n_key_ids, raw.pointee.key_ids) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
             groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.DescribeStandbyResponse.group_id"),
-            proves: raw.pointee.proves != 0,
             provenID: raw.pointee.proven_id,
             provenByteCount: raw.pointee.proven_byte_count,
             nodeProblem: try FieldReader.text(raw.pointee.node_problem, "raftoral.DescribeStandbyResponse.node_problem"),
@@ -190,7 +186,6 @@ extension DescribeStandbyResponse: ProtobufMessage {
         if !self.nodeProblem.isEmpty { writer.text(16, self.nodeProblem) }
         if self.provenByteCount != 0 { writer.varint(15, UInt64(truncatingIfNeeded: self.provenByteCount)) }
         if self.provenID != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.provenID)) }
-        if self.proves { writer.varint(13, self.proves ? 1 : 0) }
         if self.groupID.rawValue != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         for element in self.keyIDs.reversed() { writer.bytes(11, element) }
         if self.highestProposerNodeID.rawValue != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.highestProposerNodeID.rawValue)) }

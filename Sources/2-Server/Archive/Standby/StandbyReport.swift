@@ -38,7 +38,7 @@ package struct StandbyReport: Equatable, Sendable {
         return DescribeStandbyResponse(
             token: record.token, address: record.address, clusterID: record.clusterID, seal: seal.bytes, phase: phase,
             appliedIndex: index, imageByteCount: imageByteCount, problem: problem ?? "", willServe: willServe,
-            highestProposerNodeID: highestProposer, keyIDs: keyIDs, groupID: record.group, proves: true,
+            highestProposerNodeID: highestProposer, keyIDs: keyIDs, groupID: record.group,
             provenID: provenID, provenByteCount: provenByteCount, nodeProblem: nodeProblem ?? "",
             lacksArchive: lacksArchive, lastLink: link.bytes, isPromised: record.isPromised,
             appliedMilliseconds: milliseconds, holdsRestoredWork: holdsRestoredWork)

@@ -183,7 +183,6 @@ package final class Fence: Lease {
     package var problem: String? {
         if mayServe { return nil }
         if isStopped {
-            // The SDKs of release 0.6 know a switch by these words.
             let cause =
                 isSwitching ? "for a switch to its standby" : "because its standby has become cluster \(successorName)"
             return "this cluster has stopped \(cause): send clients and workers to the new cluster"

@@ -19,10 +19,9 @@ extension GroupRouter {
 
     func relayProbe(_ call: any ServiceCall, _ relay: Relay) {
         target(of: relay, for: call)?.probe { result in
-            guard var answer = try? ProbeGroupResponse(decoding: result.get()) else {
+            guard let answer = try? ProbeGroupResponse(decoding: result.get()) else {
                 return call.fail(.unavailable, "node \(relay.nodeID) does not answer the relay")
             }
-            answer.isRelayed = true
             call.respond(answer)
         }
     }

@@ -50,7 +50,7 @@ struct AppWorkers {
         workers.values.contains { now < $0.heardAt + Self.span && $0.values[UTF8Key(name)] != nil }
     }
 
-    /// The identity of a worker that declares another value, or that polls and declares nothing, as those of release 0.6 do.
+    /// The identity of a worker that declares another value, or that polls and declares nothing, as one without the role does.
     /// A process that has taken over an identity polls long after the last call under that identity.
     func dissenter(
         from value: String, of name: String, pollers: [(identity: String, polledAt: Nanoseconds)], at now: Nanoseconds

@@ -38,7 +38,7 @@ struct StateChecksums: Sendable {
             guard try database.hasTable(table.name) else { continue }
             // A sum does not depend on the order of the rows.
             try database.each("SELECT * FROM \(rows)", []) { table.checksum &+= UInt64($0.checksum) }
-            // A node of release 0.6.0 gets this table with its first answer, and reports no empty one.
+            // A store of release 0.6.0 may lack this table, and must have the checksums of one with an empty table.
             if table.name != "message_answers" || table.checksum != 0 { result.tables.append(table) }
         }
         try addRuns(to: &result, database)

@@ -18,7 +18,6 @@ extension TemporalService {
         guard call.accept(request.execution) else { return }
         workflows.read(for: call) { _ in
             guard request.historyEventFilterType == .closeEvent || !isFromLostTime(request.nextPageToken) else {
-                // The SDKs of release 0.6 know this error by its first words.
                 let message =
                     "time went back in a restore or promotion, so earlier pages may have lost events: read again without next_page_token"
                 return call.fail(GRPCStatus(.failedPrecondition, message), details: .reason(.historyRewound))

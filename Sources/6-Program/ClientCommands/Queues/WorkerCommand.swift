@@ -51,15 +51,8 @@ package struct WorkerCommand: NamedCommand {
 extension ClusterClient {
     /// By their queues and names. Those that have ended come last.
     fileprivate func workers(_ query: String, in scope: NamespaceOption) async throws(ClientFailure) -> [WorkerView] {
-        let answers: [GetWorkersRequest.Answer]
-        do throws(ClientFailure) {
-            answers = try await pages(next: \.nextPageToken) {
-                GetWorkersRequest(namespace: scope.name, query: query, pageToken: $0)
-            }
-        } catch {
-            guard error.code == .unimplemented else { throw error }
-            throw ClientFailure("The leader runs an older release, which has no such list of workers.")
-                .adding("Upgrade all nodes. Until then, 'raftoral queue describe QUEUE' shows who polls a queue.")
+        let answers = try await pages(next: \.nextPageToken) {
+            GetWorkersRequest(namespace: scope.name, query: query, pageToken: $0)
         }
         if answers.contains(where: \.learnsAboutWorkers) {
             Console.error("! The leader is new, so some workers may not have reported to it yet.")

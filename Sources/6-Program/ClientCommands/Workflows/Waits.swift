@@ -24,10 +24,7 @@ struct Waits {
 }
 
 extension StuckChild {
-    /// A node of the previous release gives no title.
-    fileprivate var name: String {
-        (title.isEmpty ? "child \(workflowID)" : title) + (key.isEmpty ? "" : " (through \(key))")
-    }
+    fileprivate var name: String { title + (key.isEmpty ? "" : " (through \(key))") }
 }
 
 extension Waits {

@@ -792,14 +792,10 @@ struct  Raftoral__ProbeGroupResponse
    * the present time of its log; 0: unknown
    */
   int64_t log_milliseconds;
-  /*
-   * the probe was passed on. Nodes of 0.6 ignore a relayed answer without it
-   */
-  protobuf_c_boolean is_relayed;
 };
 #define RAFTORAL__PROBE_GROUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__probe_group_response__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
 
 
 struct  Raftoral__FailRefusedTaskRequest

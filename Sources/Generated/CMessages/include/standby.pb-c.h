@@ -97,10 +97,6 @@ struct  Raftoral__DescribeStandbyResponse
    * the workflow group that it follows
    */
   uint64_t group_id;
-  /*
-   * always true: commands of 0.6 ask for no proof without it
-   */
-  protobuf_c_boolean proves;
   uint64_t proven_id;
   /*
    * of the proof that is under way
@@ -134,7 +130,7 @@ struct  Raftoral__DescribeStandbyResponse
 };
 #define RAFTORAL__DESCRIBE_STANDBY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_standby_response__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__STANDBY_PHASE__STANDBY_PHASE_CATCHING_UP, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__STANDBY_PHASE__STANDBY_PHASE_CATCHING_UP, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, {0,NULL}, 0, 0, 0, 0 }
 
 
 /*

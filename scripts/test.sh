@@ -3,6 +3,7 @@
 #   test.sh TIER BUILD [PART…]
 #   TIER     `first` is what `make test` runs, and `rest` what `make test-all` adds. scripts/testing/first-tier.sh divides them
 #   BUILD    quick or checked: scripts/swift-build.sh
+#   PART     a part that runs, or after a minus sign one that does not. Without any, all run
 #
 # Tests with real clocks run in the foreground, one part after the other. The Python tests mostly wait, so they begin as soon as
 # the programs are built. What only computes runs in the background with a low priority, and takes the processor time that they
@@ -16,19 +17,20 @@ tier=${1:-} build=${2:-}
 [[ $tier == @(first|rest) ]] || { echo "test: run 'make test' or 'make test-all'" >&2; exit 64; }
 [[ $build == @(quick|checked) ]] || { echo "test: the tests need assertions, so BUILD is quick or checked, not '$build'" >&2; exit 64; }
 all=(check xctest conformance python simulator)
-parts=("${@:3}")
-((${#parts[@]})) || parts=("${all[@]}")
-for name in "${parts[@]}"; do
-    [[ " ${all[*]} " == *" $name "* ]] || { echo "test: there is no part '$name'. The parts are: ${all[*]}" >&2; exit 64; }
+parts=() omitted=none
+for name in "${@:3}"; do
+    [[ " ${all[*]} " == *" ${name#-} "* ]] || { echo "test: there is no part '$name'. The parts are: ${all[*]}" >&2; exit 64; }
+    if [[ $name == -* ]]; then omitted+="|${name#-}"; else parts+=("$name"); fi
 done
+((${#parts[@]})) || parts=("${all[@]}")
 
 . scripts/testing/first-tier.sh
 if [ "$tier" = first ]; then
-    other_parts='check|simulator' classes="^(?=$first_classes)" python_files=("${first_python_files[@]/#/Tests/Python/}")
+    omitted+='|check|simulator' classes="^(?=$first_classes)" python_files=("${first_python_files[@]/#/Tests/Python/}")
 else
-    other_parts=conformance classes="^(?!$first_classes)" python_files=(Tests/Python "${first_python_files[@]/#/--ignore=Tests/Python/}")
+    omitted+='|conformance' classes="^(?!$first_classes)" python_files=(Tests/Python "${first_python_files[@]/#/--ignore=Tests/Python/}")
 fi
-mapfile -t parts < <(printf '%s\n' "${parts[@]}" | grep -vxE "$other_parts")
+mapfile -t parts < <(printf '%s\n' "${parts[@]}" | grep -vxE "$omitted")
 ((${#parts[@]})) || { echo "test: the parts '${*:3}' have no tests in the tier '$tier'. 'make test-all' runs both tiers"; exit; }
 wanted() { [[ " ${parts[*]} " =~ \ ($1)\  ]]; }
 
@@ -62,7 +64,14 @@ bytecode() {
 prepare() { packages && scripts/packaging/build-typescript.sh && { ! wanted python || bytecode; }; }
 check() { nice -n 19 make check; }
 
-build() { scripts/swift-build.sh "$build" -j "$cores"; }
+# The first tier needs only a few programs, so its Python tests do not wait for the simulator and the examples.
+build() {
+    local program
+    [ "$tier" = first ] || { scripts/swift-build.sh "$build" -j "$cores"; return; }
+    for program in raftoral order-service raft-conformance; do
+        scripts/swift-build.sh "$build" --product "$program" -j "$cores" || return
+    done
+}
 build_tests() { nice -n 19 scripts/swift-build.sh "$build" --build-tests -j "$cores"; }
 
 test_program=$bin/raftoralPackageTests.xctest

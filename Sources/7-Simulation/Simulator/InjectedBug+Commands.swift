@@ -1,7 +1,8 @@
+import RaftoralAuditor
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
-// Bugs by which the engine overlooks a part of a command. An exercise or a script has to catch each by its own rule.
+// Bugs by which the engine overlooks a part of a command. An exercise has to catch each by its own rule.
 extension InjectedBug {
     static let ofCommands: [InjectedBug] = [
         commandBug("a reset ends the pause of an activity", .controls) {
@@ -30,22 +31,22 @@ extension InjectedBug {
             end.problem = ""
             return .endBatch(end)
         },
-        commandBug("a completion over HTTP loses its result", .completion, CompletionScenario.rule) {
+        commandBug("a completion over HTTP loses its result", .completion, .firstCompletionCounts) {
             guard case .completeOperation(var completion) = $0 else { return $0 }
             completion.outcome.content = []
             return .completeOperation(completion)
         },
-        commandBug("an import keeps the first read of a parent", .move, MoveScenario.rule) {
+        commandBug("an import keeps the first read of a parent", .move, .movesLoseNothing) {
             guard case .importRun(let run) = $0, run.stage == .fenced, !run.execution.workflowID.hasSuffix("early")
             else { return $0 }
             return .markRun(.init(epoch: run.epoch, execution: run.execution, stage: .fenced))
         },
-        commandBug("an import leaves its namespace open", .move, MoveScenario.rule) {
+        commandBug("an import leaves its namespace open", .move, .movesLoseNothing) {
             guard case .beginImport(var begin) = $0 else { return $0 }
             begin.closesNamespace = false
             return .beginImport(begin)
         },
-        commandBug("an import releases a run that has failed", .move, MoveScenario.rule) {
+        commandBug("an import releases a run that has failed", .move, .movesLoseNothing) {
             guard case .markRun(var mark) = $0 else { return $0 }
             mark.stage = .fenced
             return .markRun(mark)
@@ -59,14 +60,14 @@ extension InjectedBug {
     }
 
     private static func commandBug(
-        _ name: String, _ kind: ScenarioKind, _ rule: String,
+        _ name: String, _ kind: ScenarioKind, _ rule: Rule,
         _ distort: @escaping @Sendable (ExecutionCommand) -> ExecutionCommand
     ) -> InjectedBug {
         var bug = bug(name, seeds: 10, seconds: 6, [:]) {
             $0.distortion = distort
             $0.playCalmly(kind)
         }
-        bug.rule = rule
+        bug.rule = rule.description
         return bug
     }
 }

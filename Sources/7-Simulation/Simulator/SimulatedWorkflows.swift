@@ -95,7 +95,7 @@ extension SimulatedWorkflow {
         registry.register("fan_out") { context, input in try await FanOut.run(context, input, effects) }
         registry.register("purchase") { context, input in try await Purchase.run(context, input, effects) }
         registry.register(Purchase.Delivery())
-        SwiftRepairScenario.register(in: &registry)
+        SwiftRepairExercise.register(in: &registry)
     }
 
     /// Three steps, two of them at the same time: a load to measure by.

@@ -253,7 +253,7 @@ final class Simulation {
             return checker.fail(SimulatedArchive.catchUpRule, "it lacks entry \(index); \(whatIsMissing)")
         }
         checker.fail(
-            (hasOneLeaderPerGroup ? (groups?.goal ?? operators.goal ?? scenarios?.goal)?.rule : nil) ?? "liveness",
+            (hasOneLeaderPerGroup ? (groups?.goal ?? fullDisks.goal ?? scenarios?.goal)?.rule : nil) ?? "liveness",
             whatIsMissing)
     }
 
@@ -287,7 +287,7 @@ final class Simulation {
         }
         let waiting =
             clients.compactMap(\.waitingFor)
-            + [workers?.waitingFor, scenarios?.goal?.detail, operators.goal?.detail, groups?.goal?.detail].compactMap {
+            + [workers?.waitingFor, scenarios?.goal?.detail, fullDisks.goal?.detail, groups?.goal?.detail].compactMap {
                 $0
             }
         return "no recovery within \(options.recoverySeconds) s: " + (nodes + waiting).joined(separator: ", ")

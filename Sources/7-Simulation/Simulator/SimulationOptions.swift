@@ -111,7 +111,7 @@ public struct SimulationOptions: Sendable {
         }
     }
 
-    /// These scenarios follow each other closely, and there is no other client. If none has a script, the run is a plan with their features.
+    /// These scenarios follow each other closely, and there is no other client. If none has an exercise, the run is a plan with their features.
     public mutating func playOnly(_ scenarios: [ScenarioKind]) {
         if !scenarios.isEmpty, scenarios.allSatisfy({ !$0.features.isEmpty }) {
             return drawPlan(features: Set(scenarios.flatMap(\.features)), groups: hasGroups)

@@ -41,7 +41,7 @@ final class CommandCoverageTests: XCTestCase {
             }
         }
         var exercises = SimulationOptions(seed: 1)
-        let kinds = ExerciseKind.allCases + [.overlap, .overlap, .standalone, .standalone, .operations, .operations]
+        let kinds = ExerciseKind.ofPlans + [.overlap, .overlap, .standalone, .standalone, .operations, .operations]
         exercises.plan = try Plan(
             "nodes 1 shards 1 archive false\n" + kinds.enumerated().map { "\($0 + 1) 0 exercise \($1)\n" }.joined())
         _ = run(exercises, "exercises")

@@ -5,7 +5,7 @@ import XCTest
 final class ExerciseTests: XCTestCase {
     /// `InjectedBugTests` plays exercises with bugs.
     func testThePredictionsHoldSideBySide() throws {
-        let steps = ExerciseKind.allCases.enumerated().map { "\($0 + 1) 0 exercise \($1)" }.joined(separator: "\n")
+        let steps = ExerciseKind.ofPlans.enumerated().map { "\($0 + 1) 0 exercise \($1)" }.joined(separator: "\n")
         for (shardCount, trouble) in [(1, ""), (2, "99 2500 proposals late 6000")] {
             var options = SimulationOptions(seed: 1)
             options.plan = try Plan("nodes 1 shards \(shardCount) archive false\n\(steps)\n\(trouble)")

@@ -6,7 +6,7 @@ import RaftoralTemporalMessages
 // An exercise runs beside the later steps, in a namespace of its own.
 extension Action {
     static let ofExercises: [Action] = [
-        client("exercise", .exercises, rarely: .init(counts: 1...2), [.word(ExerciseKind.allCases.map(\.rawValue))]) {
+        client("exercise", .exercises, rarely: .init(counts: 1...2), [.word(ExerciseKind.ofPlans.map(\.rawValue))]) {
             clients, step in
             if let kind = ExerciseKind(rawValue: step[0]) { await clients.examination?.play(kind, step) }
         }

@@ -18,7 +18,7 @@ final class ControlExercise {
     init(_ client: Exercise) {
         self.client = client
         workflowID = client.pick(client.name, "")
-        original = .init(client.name, Script.forever, nil)
+        original = .init(client.name, .forever, nil)
     }
 
     func play() async throws {

@@ -10,11 +10,11 @@ extension Exercise {
     typealias WorkflowTask = Temporal.PollWorkflowTaskQueueResponse
     typealias ActivityTask = Temporal.PollActivityTaskQueueResponse
 
-    static let taskTimeout = Temporal.Duration(milliseconds: ScenarioClient.taskTimeoutMilliseconds)
+    static let taskTimeout = Temporal.Duration(seconds: 4)
 
     var ownsNamespace: Bool { namespace != defaultNamespace }
 
-    func createNamespace(retention: Temporal.Duration = Script.forever, exports: Bool = false) async throws {
+    func createNamespace(retention: Temporal.Duration = .forever, exports: Bool = false) async throws {
         namespace = name
         var request = Temporal.RegisterNamespaceRequest(
             namespace: name, workflowExecutionRetentionPeriod: retention,

@@ -44,6 +44,7 @@ final class Exercise {
     private var isOver = false
     private var connections: [Int: NodeConnection] = [:]
     private var workerCount = 0
+    private var partners: [Exercise] = []
 
     /// A cluster that takes longer for a call is too slow for rules with a time.
     private static let promptCallTime = Nanoseconds.milliseconds(500)
@@ -59,7 +60,7 @@ final class Exercise {
     var now: Nanoseconds { cluster.world.now }
     /// Nothing has gone wrong since the exercise began. Once false, it stays so.
     var isCalm: Bool {
-        if host.isTroubled() || !cluster.isCalm(since: calmSince) { isDisturbed = true }
+        if host.isTroubled() || !cluster.isCalm(since: calmSince) || !partners.allSatisfy(\.isCalm) { disturb() }
         return !isDisturbed
     }
     /// Some rules of order hold only within a shard.
@@ -67,8 +68,21 @@ final class Exercise {
 
     func pick<Value>(_ values: Value...) -> Value { values[random.draw(0...values.count - 1)] }
 
+    /// Ends the calm, for trouble that the calls of this class have not seen.
+    func disturb() { isDisturbed = true }
+
+    /// Returns a further client, for work in another namespace. It is closed with this one, and its troubles end the calm of this one.
+    func addPartner(_ name: String) -> Exercise {
+        let partner = Exercise(name, host, seed: random.next())
+        partner.calmSince = calmSince
+        partner.isDisturbed = isDisturbed
+        partners.append(partner)
+        return partner
+    }
+
     func close() {
         isOver = true
+        for partner in partners { partner.close() }
         for (_, connection) in connections.sorted(by: { $0.key < $1.key }) { connection.close() }
     }
 

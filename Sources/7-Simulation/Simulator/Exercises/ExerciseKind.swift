@@ -12,6 +12,10 @@ enum ExerciseKind: String, CaseIterable {
         registers
     case timeouts, cancellations, fullHistories, delays
     case messageIDs, startIDs
+    case nexus, completion, move, swiftRepair, drainage
+
+    /// A plan gives each exercise a namespace of its own. The kinds that it leaves out work only in `default`.
+    static let ofPlans = allCases.filter { ![.nexus, .completion, .move, .swiftRepair, .drainage].contains($0) }
 
     var rule: Rule {
         switch self {
@@ -31,6 +35,11 @@ enum ExerciseKind: String, CaseIterable {
         case .delays: .childrenKeepDelays
         case .messageIDs: .idsOutlastRuns
         case .startIDs: .idsStartOnce
+        case .nexus: .operationsActOnce
+        case .completion: .firstCompletionCounts
+        case .move: .movesLoseNothing
+        case .swiftRepair: .swiftRepairsKeepSteps
+        case .drainage: .drainageIsExact
         }
     }
 
@@ -71,38 +80,17 @@ enum ExerciseKind: String, CaseIterable {
         case .cancellations: try await EndExercise(client).playCancellations()
         case .fullHistories: try await EndExercise(client).playFullHistory()
         case .delays: try await EndExercise(client).playDelays()
+        case .nexus: try await NexusExercise(client).play()
+        case .completion: try await CompletionExercise(client: client).play()
+        case .move: try await MoveExercise(client).play()
+        case .swiftRepair: try await SwiftRepairExercise(client: client).play()
+        case .drainage: try await DrainageExercise(client: client).play()
         }
         guard client.ownsNamespace else { return }
         client.hasWorkers = false
         _ = try await client.call(Temporal.DeleteNamespaceRequest(namespace: client.name)) {
             // A late copy may have created the endpoint again, which keeps its namespace.
             $0.code == .notFound || $0.code == .failedPrecondition && self == .operations && client.doubtCount > 0
-        }
-    }
-}
-
-/// Plays an exercise in a run without a plan.
-final class ExerciseScenario: Scenario {
-    let client: ScenarioClient
-    private let kind: ExerciseKind
-    private let exercise: Exercise
-
-    init(_ kind: ExerciseKind, _ client: ScenarioClient, _ loop: SimulatedLoop, _ environment: Environment) {
-        self.client = client
-        self.kind = kind
-        let rule = kind.rule.description
-        let host = Exercise.Host(
-            loop: loop, environment: environment, cluster: { client.simulation },
-            onWait: { client.expect(rule, $0) }, onFailure: { client.fail(rule, $0) })
-        exercise = Exercise(client.name, host, seed: client.random.next())
-    }
-
-    func begin() {
-        client.onClose = exercise.close
-        exercise.spawn { [self] in
-            try await kind.play(exercise, sharesNamespace: true)
-            if !exercise.isCalm { client.disturb() }
-            client.finish()
         }
     }
 }

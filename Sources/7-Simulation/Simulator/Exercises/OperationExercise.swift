@@ -21,18 +21,8 @@ final class OperationExercise {
     init(_ client: Exercise) { self.client = client }
 
     func play() async throws {
-        let target = Temporal.EndpointTarget(
-            variant: .worker(.init(namespace: client.namespace, taskQueue: client.name)))
-        try await client.send(
-            Temporal.CreateNexusEndpointRequest(spec: .init(name: client.name, target: target)), unless: .alreadyExists)
-        // A change of an endpoint waits only a few seconds for a group that cannot take its copy.
-        try await client.wait(for: "the copies of its endpoint") {
-            client.cluster.groups == nil || client.isCalm
-                || client.cluster.checker.groups.hasAllEndpoints(for: client.namespace)
-        }
-        client.serve(
-            Temporal.PollNexusTaskQueueRequest(namespace: client.namespace, taskQueue: .init(name: client.name)), handle
-        )
+        try await client.createEndpoint(servedBy: client)
+        client.serveOperations(handle)
         client.serveActivities { [self] task in
             try note(activity: task.activityRunID)
             try await client.complete(task, with: Course.delegated.rawValue)

@@ -16,7 +16,7 @@ struct RetentionExercise {
         let retention = Temporal.Duration(
             milliseconds: Int64(Self.retentionMillisecondsMin + client.pick(0, 1_000, 2_000)))
         let isShortened = client.pick(true, false)
-        try await client.createNamespace(retention: isShortened ? Script.forever : retention)
+        try await client.createNamespace(retention: isShortened ? .forever : retention)
         let runs = try await start(5)
         // The retention counts from the end, not from the start.
         try await client.sleep(milliseconds: client.pick(1, 1_500))
@@ -32,7 +32,7 @@ struct RetentionExercise {
         let begin = try await client.describe("run-0")?.workflowExecutionInfo?.startTime
         let kept = (begin?.milliseconds ?? 0) - (end?.milliseconds ?? 0)
         try client.require(kept >= 1_000 * retention.seconds, "a run was kept for \(kept) ms of \(retention.seconds) s")
-        try await set(Script.forever)
+        try await set(.forever)
         try client.require(await client.describe("run-1", runID: runs[1].runID) == nil, "an expired run is found")
         try client.expect("the runs that stay", await client.list("WorkflowId >= 'run-3'"), is: ["run-3", "run-4"])
         let count = Temporal.CountWorkflowExecutionsRequest(

@@ -63,7 +63,7 @@ final class SagaWorker {
     private func command(for order: Order, of id: String) -> Temporal.Command.Attributes? {
         switch order {
         case .books: return step(EndModel.step)
-        case .sleeps: return .startTimerCommandAttributes(.init(timerID: "sleep", startToFireTimeout: Script.forever))
+        case .sleeps: return .startTimerCommandAttributes(.init(timerID: "sleep", startToFireTimeout: .forever))
         case .delegates:
             var child = Temporal.StartChildWorkflowExecutionCommandAttributes(
                 workflowID: Self.childID(of: id), workflowType: .init(name: client.name),

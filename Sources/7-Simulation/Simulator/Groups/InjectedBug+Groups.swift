@@ -16,7 +16,7 @@ extension InjectedBug {
         nexusBug("an answer does not raise the time", .skipsTimeOfAnswers, [:], GroupChecker.cutRule),
         nexusBug(
             "a completion without an answer counts as delivered", .dropsUnansweredCompletions, [.kill: 1, .isolate: 1],
-            NexusScenario.oneResult),
+            ExerciseKind.nexus.rule.description),
     ]
 
     private static func splitBug(_ name: String, _ mistake: InjectedBugs.Kind, _ story: GroupStory, _ rule: String)

@@ -59,42 +59,43 @@ package struct ScaleMeasurement {
 
 /// Starts workflows at a fixed rate, and completes each with its first task.
 private final class SteadyLoad {
-    private let client: ScenarioClient
+    private unowned let simulation: Simulation
     private let connections: [NodeConnection]
+    private let queue = Temporal.TaskQueue(name: "load", kind: .normal)
+    private var random: SeededRandom
     private var startedCount = 0
     private(set) var completedCount = 0
 
     init(_ simulation: Simulation) {
-        let client = simulation.operators.client(named: "load")
-        self.client = client
-        connections = simulation.addresses.map { address in
-            let connection = client.connect()
-            connection.target = address
-            return connection
-        }
+        self.simulation = simulation
+        random = simulation.world.random("steady load")
+        connections = simulation.addresses.map(simulation.operators.addConnection)
     }
 
     func begin(in groups: [GroupID]) {
         let (name, placement) = ("tenant-\(groups[0])", groups.map { "\($0)" }.joined(separator: ","))
         let request = Temporal.RegisterNamespaceRequest(
-            namespace: name, workflowExecutionRetentionPeriod: Script.forever, data: [namespaceGroupKey: placement])
-        client.send(request, tolerating: .alreadyExists) { [self] _ in
+            namespace: name, workflowExecutionRetentionPeriod: .forever, data: [namespaceGroupKey: placement])
+        call(request) { [self] _ in
             for _ in 0..<4 * groups.count { poll(name) }
-            for _ in groups { client.after(client.random.draw(1...10)) { [self] in start(in: name) } }
+            for _ in groups { start(in: name, afterMilliseconds: random.draw(1...10)) }
         }
     }
 
-    private func start(in namespace: String) {
-        startedCount += 1
-        var request = client.startRequest("w-\(startedCount)")
-        request.namespace = namespace
-        call(request) { _ in }
-        client.after(1_000 / ScaleMeasurement.workflowsPerSecond) { [self] in start(in: namespace) }
+    private func start(in namespace: String, afterMilliseconds pause: UInt64) {
+        _ = simulation.operators.environment.clock.schedule(after: .milliseconds(pause)) { [self] in
+            startedCount += 1
+            let request = Temporal.StartWorkflowExecutionRequest(
+                namespace: namespace, workflowID: "w-\(startedCount)", workflowType: .init(name: "scenario"),
+                taskQueue: queue, input: Temporal.payloads(text: ""), workflowTaskTimeout: Exercise.taskTimeout,
+                requestID: "start-w-\(startedCount)")
+            call(request) { _ in }
+            start(in: namespace, afterMilliseconds: 1_000 / ScaleMeasurement.workflowsPerSecond)
+        }
     }
 
     private func poll(_ namespace: String) {
-        call(Temporal.PollWorkflowTaskQueueRequest(namespace: namespace, taskQueue: .init(name: client.name))) {
-            [self] task in
+        call(Temporal.PollWorkflowTaskQueueRequest(namespace: namespace, taskQueue: queue)) { [self] task in
             poll(namespace)
             guard !task.taskToken.isEmpty else { return }
             var completion = task.completion([.completeWorkflowExecutionCommandAttributes(.init())])
@@ -104,9 +105,13 @@ private final class SteadyLoad {
     }
 
     private func call<Request: MethodRequest>(_ request: Request, completion: @escaping (Request.Answer) -> Void) {
-        let connection = client.random.pick(connections)
-        client.call(Request.methodPath, request, Request.Answer.self, over: connection, waitSeconds: 30) { result in
-            if let answer = try? result.get() { completion(answer) }
+        random.pick(connections)?.insist(Request.methodPath, request, Request.Answer.self, timeout: .seconds(30)) {
+            [self] result in
+            switch result {
+            case .success(let response): completion(response)
+            case .failure(let status):
+                simulation.checker.fail("the calls of the load are accepted", "\(Request.methodPath): \(status)")
+            }
         }
     }
 }

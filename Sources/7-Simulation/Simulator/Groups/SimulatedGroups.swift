@@ -54,19 +54,16 @@ final class SimulatedGroups {
             settle()
         }
         if profile.familyPauseMilliseconds != nil, simulation.options.usesWorkers {
-            let families = Families(profile, simulation.operators.client(named: "families"))
-            self.families = families
-            simulation.operators.loop.deliver(families.begin)
+            families = Families(profile, simulation.operators)
+            families?.begin()
         }
         if profile.groupCountMax > 1 {
             addSpares(profile.nodeCount)
             growLater()
         }
         guard let pause = profile.ledgerPauseMilliseconds else { return }
-        ledgers = [defaultNamespace, Self.tenant].map {
-            Ledger(in: $0, pauseMilliseconds: pause, simulation.operators.client(named: "ledger-\($0)"))
-        }
-        for ledger in ledgers { simulation.operators.loop.deliver(ledger.begin) }
+        ledgers = [defaultNamespace, Self.tenant].map { Ledger(in: $0, pauseMilliseconds: pause, simulation.operators) }
+        for ledger in ledgers { ledger.begin() }
     }
 
     func stopAsking() {
@@ -81,8 +78,8 @@ final class SimulatedGroups {
     }
 
     /// What has to happen before the seed can end.
-    var goal: ScenarioClient.Goal? {
-        guard !isSettled else { return ledgers.compactMap(\.client.goal).first ?? families?.goal }
+    var goal: Scenario.Goal? {
+        guard !isSettled else { return ledgers.compactMap(\.scenario.goal).first ?? families?.goal }
         let plans = membership.groups.map { "\($0.groupID) is \($0.phase)\($0.isSettled ? "" : " and open")" }
         return .init(rule: Self.endRule, detail: "of the groups, \(plans.joined(separator: ", "))")
     }

@@ -12,54 +12,52 @@ final class FullDisks {
     static let rule = "full disks refuse new work, and allow deletions, lists and backups"
 
     private unowned let simulation: Simulation
-    private(set) var isUnderWay = false
+    private var scenario: Scenario?
 
     init(_ simulation: Simulation) { self.simulation = simulation }
+
+    var goal: Scenario.Goal? { scenario?.goal }
+    var isUnderWay: Bool { goal != nil }
 
     func begin() {
         guard simulation.statistics.fullDisks == 0, simulation.areMembersSteady else { return }
         simulation.statistics.fullDisks += 1
         simulation.endFaults()
-        isUnderWay = true
-        simulation.operators.play("full-disks", rule: Self.rule, write: write)
+        scenario = simulation.operators.addScenario("full-disks", rule: Self.rule)
+        scenario?.play(play)
     }
 
-    private func write(_ script: Script) {
-        let (name, client) = (script.name, script.client)
-        var (runID, backupCount) = ("", 0)
-        script.call(client.startRequest(name)) { runID = $0.runID }
+    private func play(_ client: Exercise) async throws {
+        defer { client.close() }
+        let name = client.name
+        let runID = try await client.send(client.startRequest(name)).runID
         // A node that needs an image could not take it.
-        script.wait(for: "all nodes to catch up") { [self] in
+        try await client.wait(for: "all nodes to catch up") {
             simulation.active.allSatisfy { $0.node?.observedExecution(workflowID: name) != nil }
         }
-        script.wait(
-            for: "the refusal of a write",
-            look: { [self] report in
-                for member in simulation.active { fill(member) }
-                client.callOnce(VariableServicePath.put, PutRequest(key: name, value: []), PutResponse.self) { result in
-                    guard case .failure(let status) = result else { return report(false) }
-                    report(status.code == .resourceExhausted && status.message.contains("is full"))
-                }
-            })
-        script.terminate(name)
-        script.call(
-            Temporal.DeleteWorkflowExecutionRequest(
-                namespace: "default", workflowExecution: .init(workflowID: name, runID: runID)), repeated: .notFound)
-        script.call(Temporal.CountWorkflowExecutionsRequest(namespace: "default", query: "RunId = '\(runID)'")) {
-            [self] in
-            script.require($0.count == 0, "a list has the deleted run")
-            backupCount = simulation.statistics.backups
+        try await client.wait(for: "the refusal of a write") {
+            for member in simulation.active { fill(member) }
+            guard case .failure(let status) = try await client.attempt(PutRequest(key: name, value: []), line: 0)
+            else { return false }
+            return status.code == .resourceExhausted && status.message.contains("is full")
         }
-        script.wait(for: "a backup") { [self] in
+        try await client.terminate(name)
+        try await client.send(
+            Temporal.DeleteWorkflowExecutionRequest(
+                namespace: client.namespace, workflowExecution: .init(workflowID: name, runID: runID)),
+            unless: .notFound)
+        let listed = try await client.send(
+            Temporal.CountWorkflowExecutionsRequest(namespace: client.namespace, query: "RunId = '\(runID)'"))
+        try client.require(listed.count == 0, "a list has the deleted run")
+        let backupCount = simulation.statistics.backups
+        try await client.wait(for: "a backup") {
             guard simulation.statistics.backups == backupCount else { return true }
             client.random.pick(simulation.active).map(simulation.backups.fetch)
             return false
         }
-        script.run { [self] in
-            for member in simulation.members { member.disk.limitCapacity(to: nil) }
-            (isUnderWay, simulation.isCalmed) = (false, false)
-            simulation.disturb()
-        }
+        for member in simulation.members { member.disk.limitCapacity(to: nil) }
+        simulation.isCalmed = false
+        simulation.disturb()
     }
 
     /// Leaves a little more than the reserve, which a node counts as full.

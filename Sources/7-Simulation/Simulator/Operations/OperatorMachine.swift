@@ -11,8 +11,8 @@ final class OperatorMachine {
     private unowned let simulation: Simulation
     let environment: Environment
     private var random: SeededRandom
-    private var script: Script?
-    private var clients: [ScenarioClient] = []
+    private var scenarios: [Scenario] = []
+    private var connections: [NodeConnection] = []
     private var nextReleaseAt: Nanoseconds = 0
 
     init(_ simulation: Simulation) {
@@ -24,9 +24,6 @@ final class OperatorMachine {
         environment = loop.environment(
             network: interface, disk: MachineDisk(.init(), liesAboutSync: false), randomSeed: random.next())
     }
-
-    /// What the script that is under way waits for.
-    var goal: ScenarioClient.Goal? { script?.client.goal }
 
     /// - Parameter use: runs on the machine's loop, and has to close the client.
     func connect(to target: HostPort, _ use: @escaping (NodeClient) -> Void) {
@@ -58,18 +55,25 @@ final class OperatorMachine {
         return false
     }
 
-    func client(named name: String) -> ScenarioClient {
-        let client = ScenarioClient(name: name, simulation, environment, log, random: .init(seed: random.next())) {}
-        clients.append(client)
-        return client
+    /// Returns a scenario that plays on this machine, beside those of `Scenarios`.
+    func addScenario(_ name: String, rule: String) -> Scenario {
+        let scenario = Scenario(name, rule: rule, simulation, loop, environment, log, seed: random.next())
+        scenarios.append(scenario)
+        return scenario
     }
 
-    /// Plays a script beside the scenarios. A simulation has one at most.
-    func play(_ name: String, rule: String, write: (Script) -> Void) {
-        let script = Script(client(named: name), rule: rule, write: write)
-        self.script = script
-        loop.deliver(script.begin)
+    /// Returns a connection that always goes to this node, and stays open until the simulation ends.
+    func addConnection(to target: HostPort) -> NodeConnection {
+        let connection = NodeConnection(simulation, environment, random: SeededRandom(seed: random.next()))
+        connection.target = target
+        connections.append(connection)
+        return connection
     }
 
-    func end() { loop.crash(endWork: { _ in }) { for client in clients { client.close() } } }
+    func end() {
+        loop.crash(endWork: { _ in }) {
+            for scenario in scenarios { scenario.client.close() }
+            for connection in connections { connection.close() }
+        }
+    }
 }

@@ -103,7 +103,7 @@ public enum ScenarioKind: Sendable {
         self = kind
     }
 
-    /// The features of plans that have taken the place of its script; none if it has one.
+    /// The features of the plans that play it. They are empty if exercises do.
     var features: Set<Feature> {
         switch self {
         case .pause: [.pauses, .activities]
@@ -125,41 +125,34 @@ public enum ScenarioKind: Sendable {
         }
     }
 
-    /// - Parameter exercise: returns one of these exercises.
-    fileprivate func make(_ client: ScenarioClient, exercise: ([ExerciseKind]) -> (any Scenario)?) -> (any Scenario)? {
+    /// The scenario plays one of these exercises. They are empty if plans play it.
+    fileprivate var exercises: [ExerciseKind] {
         switch self {
-        case .pause, .children, .withStart, .cancellation, .cron, .stall, .registry, .urls, .attributes, .reset: nil
-        case .signals, .polls, .stickyQueue, .updates, .queries, .repair, .adoption: nil
-        case .operation: exercise([.operations])
-        case .rate: exercise([.pace])
-        case .retention: exercise([.retention])
-        case .limits: exercise([.runSlots, .activitySlots])
-        case .versions: exercise([.routing])
-        case .batch: exercise([.signalJob, .endingJob])
-        case .activities: exercise([.standalone])
-        case .nexus: NexusScenario(client)
-        case .priorities: exercise([.dispatch])
-        case .schedule: exercise([.cadence])
-        case .coldStorage: exercise([.coldStorage])
-        case .controls: exercise([.controls])
-        case .standaloneEnds: exercise([.standalone, .operations])
-        case .overlap: exercise([.overlap, .calendar])
-        case .jobs: exercise([.workflowJob, .workflowJob, .activityJob])
-        case .stoppedJob: exercise([.stoppedJob])
-        case .completion: Script(client, rule: CompletionScenario.rule, write: CompletionScenario.write)
-        case .move: Script(client, rule: MoveScenario.rule, write: MoveScenario.write)
-        case .swiftRepair: Script(client, rule: SwiftRepairScenario.rule, write: SwiftRepairScenario.write)
-        case .drainage: Script(client, rule: DrainageScenario.rule, write: DrainageScenario.write)
-        case .quotas: exercise([.quotas])
+        case .pause, .children, .withStart, .cancellation, .cron, .stall, .registry, .urls, .attributes, .reset: []
+        case .signals, .polls, .stickyQueue, .updates, .queries, .repair, .adoption: []
+        case .operation: [.operations]
+        case .rate: [.pace]
+        case .retention: [.retention]
+        case .limits: [.runSlots, .activitySlots]
+        case .versions: [.routing]
+        case .batch: [.signalJob, .endingJob]
+        case .activities: [.standalone]
+        case .nexus: [.nexus]
+        case .priorities: [.dispatch]
+        case .schedule: [.cadence]
+        case .coldStorage: [.coldStorage]
+        case .controls: [.controls]
+        case .standaloneEnds: [.standalone, .operations]
+        case .overlap: [.overlap, .calendar]
+        case .jobs: [.workflowJob, .workflowJob, .activityJob]
+        case .stoppedJob: [.stoppedJob]
+        case .completion: [.completion]
+        case .move: [.move]
+        case .swiftRepair: [.swiftRepair]
+        case .drainage: [.drainage]
+        case .quotas: [.quotas]
         }
     }
-}
-
-protocol Scenario: AnyObject {
-    var client: ScenarioClient { get }
-
-    /// The scenario ends by `client.finish()`.
-    func begin()
 }
 
 /// The machine that plays scenarios, one after the other.
@@ -171,7 +164,7 @@ final class Scenarios {
     private let environment: Environment
     private var random: SeededRandom
     /// Ended ones stay, because their timers and calls may still complete.
-    private var played: [any Scenario] = []
+    private var played: [Scenario] = []
     private var isAsking = true
     private var isLastDue = false
 
@@ -207,7 +200,7 @@ final class Scenarios {
     var isIdle: Bool { !isAsking && !isLastDue && goal == nil }
 
     /// What the scenario that is under way waits for.
-    var goal: ScenarioClient.Goal? { played.last?.client.goal }
+    var goal: Scenario.Goal? { played.last?.goal }
 
     var tails: [(host: String, lines: [String])] { [(host, log.tail)] }
 
@@ -229,13 +222,18 @@ final class Scenarios {
     }
 
     private func play() {
-        guard let kind = random.pick(simulation.profile.scenarios.filter(\.features.isEmpty)) else { return }
-        let client = ScenarioClient(
-            name: "\(kind)-\(played.count + 1)", simulation, environment, log, random: SeededRandom(seed: random.next())
-        ) { [unowned self] in playLater() }
-        let scenario = kind.make(client) { random.pick($0).map { ExerciseScenario($0, client, loop, environment) } }
-        guard let scenario else { return playLater() }
+        guard let kind = random.pick(simulation.profile.scenarios.filter(\.features.isEmpty)),
+            let exercise = random.pick(kind.exercises)
+        else { return }
+        let scenario = Scenario(
+            "\(kind)-\(played.count + 1)", rule: exercise.rule.description, simulation, loop, environment, log,
+            seed: random.next())
         played.append(scenario)
-        scenario.begin()
+        scenario.play { [unowned self] client in
+            try await exercise.play(client, sharesNamespace: true)
+            simulation.statistics.scenarios += 1
+            if client.isCalm { simulation.statistics.calmScenarios += 1 }
+            playLater()
+        }
     }
 }

@@ -13,7 +13,7 @@ enum Family {
     private typealias Commands = [Temporal.Command.Attributes]
     private static let (workers, signals) = (["a", "b"], ["1", "2"])
 
-    static func decide(_ task: ScenarioWorker.WorkflowTask, queue: String) -> [Temporal.Command.Attributes] {
+    static func decide(_ task: Exercise.WorkflowTask, queue: String) -> [Temporal.Command.Attributes] {
         let (id, events) = (task.workflowExecution?.workflowID ?? "", task.events)
         let parts = id.split(separator: "/").map(String.init)
         // The input varies the hashes of the children between seeds.
@@ -53,7 +53,7 @@ enum Family {
                 .init(
                     workflowID: prefix + role, workflowType: .init(name: type),
                     taskQueue: type == limitedType ? nil : .init(name: "unserved"), workflowRunTimeout: timeout,
-                    workflowTaskTimeout: .init(milliseconds: ScenarioClient.taskTimeoutMilliseconds)))
+                    workflowTaskTimeout: Exercise.taskTimeout))
         }
         guard events.has(.startChildWorkflowExecutionInitiated) else {
             return [start("brief", type: "brief", timeout: .init(milliseconds: 1))]

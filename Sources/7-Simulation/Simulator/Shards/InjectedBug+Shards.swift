@@ -21,7 +21,7 @@ extension InjectedBug {
         shardBug("each shard takes a whole quota", .limitsEachShard, LimitChecker.rule) {
             $0.playAcrossShards(.quotas)
         },
-        shardBug("drainage counts only the home", .drainsAtHome, DrainageScenario.rule) {
+        shardBug("drainage counts only the home", .drainsAtHome, ExerciseKind.drainage.rule.description) {
             $0.playAcrossShards(.drainage)
         },
     ]

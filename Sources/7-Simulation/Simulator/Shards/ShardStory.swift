@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 /// The stories of a spread namespace. Group 1 has the home and three nodes, and each other group has one node.
@@ -130,22 +131,24 @@ private struct Stage {
         }
     }
 
+    private func send<Request: MethodRequest>(
+        _ request: Request, to machine: SimulatedMember, onResponse: @escaping (Request.Answer) -> Void
+    ) {
+        let connection = simulation.operators.addConnection(to: machine.address)
+        simulation.operators.loop.deliver {
+            connection.call(Request.methodPath, request, Request.Answer.self, timeout: .seconds(30)) {
+                if case .success(let response) = $0 { onResponse(response) }
+            }
+        }
+    }
+
     func playLostNotice() {
         groups.addSpares(2)
-        let (spares, client) = (machines(of: .spare), simulation.operators.client(named: "noticed"))
-        let poll = Temporal.PollWorkflowTaskQueueRequest(
-            namespace: defaultNamespace, taskQueue: .init(name: client.name))
+        let (spares, queue) = (machines(of: .spare), Temporal.TaskQueue(name: "noticed"))
         var hasTask = false
         func ask(_ machine: SimulatedMember) {
-            simulation.operators.loop.deliver {
-                let connection = client.connect()
-                connection.target = machine.address
-                client.callOnce(
-                    ScenarioClient.Path.pollWorkflowTaskQueue, poll, ScenarioWorker.WorkflowTask.self, over: connection,
-                    waitSeconds: 30
-                ) {
-                    hasTask = hasTask || (try? $0.get())?.taskToken.isEmpty == false
-                }
+            send(Temporal.PollWorkflowTaskQueueRequest(namespace: defaultNamespace, taskQueue: queue), to: machine) {
+                hasTask = hasTask || !$0.taskToken.isEmpty
             }
         }
         guard let lost = spares.first, let other = spares.last else { return }
@@ -155,10 +158,12 @@ private struct Stage {
         ask(other)
         simulation.pass(.milliseconds(100))
         lost.end(silently: true, losesUnsynced: false)
-        client.connection.target = other.address
-        simulation.operators.loop.deliver { client.send(client.startRequest(client.name)) }
+        let start = Temporal.StartWorkflowExecutionRequest(
+            namespace: defaultNamespace, workflowID: queue.name, workflowType: .init(name: queue.name),
+            taskQueue: queue, requestID: queue.name)
+        send(start, to: other) { _ in }
         if !simulation.pass(.seconds(1), until: { hasTask }) {
-            client.fail(ShardStory.noticeRule, "the other poll has no task after 1 s")
+            simulation.checker.fail(ShardStory.noticeRule, "the other poll has no task after 1 s")
         }
         lost.start()
         awaitFamilies(2)
@@ -173,18 +178,18 @@ private struct Stage {
             let lost = machines(of: dead)
             for machine in lost { machine.end(silently: false, losesUnsynced: false) }
             simulation.pass(.seconds(5))
-            let script = Script(simulation.operators.client(named: "survivor-\(dead)"), rule: ShardStory.isolationRule)
-            { script in
-                script.serveWorkflows { _ in [.completeWorkflowExecutionCommandAttributes(.init())] }
+            let scenario = simulation.operators.addScenario("survivor-\(dead)", rule: ShardStory.isolationRule)
+            scenario.play { client in
+                defer { client.close() }
+                client.serveWorkflows { _, task in
+                    task.completion([.completeWorkflowExecutionCommandAttributes(.init())])
+                }
                 for id in ids.prefix(3) {
-                    script.call(script.client.startRequest(id))
-                    script.wait(for: id, toBe: .completed)
+                    try await client.send(client.startRequest(id))
+                    try await client.wait(forWorkflow: id, toBe: .completed)
                 }
             }
-            simulation.operators.loop.deliver(script.begin)
-            groups.wait(for: "workflows without group \(dead)", rule: ShardStory.isolationRule) {
-                script.client.goal == nil
-            }
+            groups.wait(for: "workflows without group \(dead)", rule: ShardStory.isolationRule) { scenario.goal == nil }
             for machine in lost { machine.start() }
             groups.settle()
         }

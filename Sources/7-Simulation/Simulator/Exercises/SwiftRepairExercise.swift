@@ -4,8 +4,8 @@ import RaftoralRuntime
 import RaftoralTemporalMessages
 
 /// The second step of a Swift workflow fails in the run that has executed the first one. A repair completes the workflow.
-enum SwiftRepairScenario {
-    static let rule = "the repair of a Swift run keeps the steps before the failed one, and its key"
+struct SwiftRepairExercise {
+    let client: Exercise
 
     static func register(in registry: inout WorkflowRegistry) {
         registry.register("repairable") { (context, _: Int) in
@@ -20,25 +20,19 @@ enum SwiftRepairScenario {
         }
     }
 
-    static func write(_ script: Script) {
-        let name = script.name
-        script.startSwiftWorkflow("repairable")
-        script.wait(for: name, toBe: .failed)
-        script.call(
-            StartBatchRepairRequest(
-                query: "WorkflowId = '\(name)'", jobID: name, reason: "scenario", ignoresAdvice: true))
-        script.call(RepairRunRequest(workflowID: name, requestID: "repair"), repeated: .failedPrecondition)
-        script.wait(for: name, toBe: .completed)
-    }
-}
-
-extension Script {
-    /// The workflow has the name of the scenario, and the input 0.
-    func startSwiftWorkflow(_ type: String) {
-        var request = client.startRequest(name, queue: Execution.functionQueue)
-        request.workflowType = .init(name: type)
+    func play() async throws {
+        let name = client.name
+        var start = client.startRequest(name)
+        start.workflowType = .init(name: "repairable")
+        start.taskQueue = .init(name: Execution.functionQueue)
         let input = Temporal.Payload(metadata: ["encoding": Array("json/plain".utf8)], data: Array("0".utf8))
-        request.input = Temporal.Payloads(payloads: [input]).encoded()
-        call(request)
+        start.input = Temporal.Payloads(payloads: [input]).encoded()
+        try await client.send(start)
+        try await client.wait(forWorkflow: name, toBe: .failed)
+        try await client.send(
+            StartBatchRepairRequest(
+                query: "WorkflowId = '\(name)'", jobID: name, reason: "exercise", ignoresAdvice: true))
+        try await client.send(RepairRunRequest(workflowID: name, requestID: "repair"), unless: .failedPrecondition)
+        try await client.wait(forWorkflow: name, toBe: .completed)
     }
 }

@@ -48,6 +48,8 @@ package struct Rule: Hashable, Sendable, CustomStringConvertible {
     package static let swiftRepairsKeepSteps = Rule(
         .steps, "the repair of a Swift run keeps the steps before the failed one, and its key")
     package static let decisionsFollowHistory = Rule(.history, "a worker decides by the stored history")
+    package static let restoresEvictRuns = Rule(
+        .history, "after a restore, a worker evicts a run before it gets a task of it")
     package static let commandsAreRecorded = Rule(.history, "the history has the commands of each task")
     package static let resultsAreTrue = Rule(.history, "a result reaches the step or the caller that has asked for it")
     package static let listsFollowHistory = Rule(.history, "a list agrees with the history")

@@ -31,7 +31,8 @@ package struct InjectedBug: Sendable {
         profile.thinkMilliseconds = random.drawLogarithmic(20...200)
         profile.snapshotEntryCount = random.drawLogarithmic(16...100)
         profile.keptEntryCount = random.draw(0...profile.snapshotEntryCount / 4)
-        profile.workers = nil
+        profile.workerThinkMilliseconds = nil
+        profile.workerTroubleMilliseconds = nil
         profile.scenarios = []
         options.profile = profile
         inject(&options)
@@ -61,7 +62,7 @@ package struct InjectedBug: Sendable {
         self.bug(name, seconds: 15, [:]) {
             $0.bugs = [mistake]
             $0.clientCount = 0
-            $0.profile?.workers = WorkerProfile()
+            $0.profile?.workerThinkMilliseconds = 500
         }
     }
 
@@ -203,17 +204,13 @@ extension SimulationOptions {
     /// Polls die while their tasks are being written to the log, and nothing else goes wrong: no task is lost on the way to a
     /// worker, and none has to time out. Whoever waits for a timeout waits for longer than the recovery takes.
     mutating func beCalmWithDyingPolls() {
-        var workers = WorkerProfile()
-        workers.thinkMilliseconds = 200
-        workers.taskTimeoutMilliseconds = 120_000
-        workers.deadPollPerMille = 300
-        workers.deadPollMillisecondsMax = 2
         clientCount = 0
         recoverySeconds = 40
         var calm = FaultProfile.calm
         calm.latency = 50_000...100_000
         calm.workLatency = 5_000_000...10_000_000
-        calm.workers = workers
+        calm.workerThinkMilliseconds = 200
+        calm.hasDyingPolls = true
         profile = calm
     }
 }

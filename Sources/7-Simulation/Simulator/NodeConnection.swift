@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralProtobuf
-import RaftoralTemporalMessages
 import RaftoralTransport
 
 /// The connection of a program outside of the cluster to one of the nodes; after a failure, to another one.
@@ -59,37 +58,14 @@ final class NodeConnection {
 
     /// Repeats the call, at other nodes, until one answers with something that is not passing.
     func insist<Request: WireMessage, Response: WireMessage>(
-        _ path: String, _ request: Request, _ type: Response.Type, attempts: Int = .max,
-        timeout: Nanoseconds = callTimeout, completion: @escaping (Result<Response, GRPCStatus>) -> Void
+        _ path: String, _ request: Request, _ type: Response.Type, timeout: Nanoseconds,
+        completion: @escaping (Result<Response, GRPCStatus>) -> Void
     ) {
         call(path, request, type, timeout: timeout) { [weak self] result in
             guard let self else { return }
-            guard case .failure(let status) = result, status.isPassing, attempts > 1 else { return completion(result) }
+            guard case .failure(let status) = result, status.isPassing else { return completion(result) }
             _ = environment.clock.schedule(after: .milliseconds(random.draw(10...500))) { [weak self] in
-                self?.insist(
-                    path, request, type, attempts: attempts - 1, timeout: timeout, completion: completion)
-            }
-        }
-    }
-
-    /// The whole history of a run, page by page, as `temporal.api.history.v1.History`.
-    func readHistory(
-        of execution: Temporal.WorkflowExecution, pageEventCount: Int32 = 0, from token: [UInt8] = [],
-        _ earlier: [UInt8] = [], completion: @escaping (Result<[UInt8], GRPCStatus>) -> Void
-    ) {
-        let request = Temporal.GetWorkflowExecutionHistoryRequest(
-            namespace: "default", execution: execution, maximumPageSize: pageEventCount, nextPageToken: token)
-        insist(
-            TemporalWorkflowServicePath.getWorkflowExecutionHistory, request,
-            Temporal.GetWorkflowExecutionHistoryResponse.self
-        ) { [weak self] result in
-            switch result {
-            case .failure(let status): completion(.failure(status))
-            case .success(let page) where page.nextPageToken.isEmpty: completion(.success(earlier + page.history))
-            case .success(let page):
-                self?.readHistory(
-                    of: execution, pageEventCount: pageEventCount, from: page.nextPageToken, earlier + page.history,
-                    completion: completion)
+                self?.insist(path, request, type, timeout: timeout, completion: completion)
             }
         }
     }

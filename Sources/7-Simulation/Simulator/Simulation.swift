@@ -32,7 +32,7 @@ final class Simulation {
     weak var successor: Simulation?
     private(set) var members: [SimulatedMember] = []
     private(set) var clients: [SimulatedClient] = []
-    private var workers: SimulatedWorkers?
+    private var workers: WorkerLoad?
     /// A promotion takes them to the next cluster.
     var owners: RemoteOwners?
     private var scenarios: Scenarios?
@@ -76,7 +76,8 @@ final class Simulation {
         profile.weights = options.weights ?? profile.weights
         if options.hasGroups { profile.weights[.allDisksFull] = 0 }
         if let scenarios = options.onlyScenarios {
-            (profile.workers, profile.scenarios, profile.scenarioPauseMilliseconds) = (nil, scenarios, 500)
+            profile.workerThinkMilliseconds = nil
+            (profile.scenarios, profile.scenarioPauseMilliseconds) = (scenarios, 500)
         }
         self.profile = profile
         var faults = world.random(other == nil ? "schedule" : "second schedule")
@@ -130,7 +131,7 @@ final class Simulation {
         beginOwners()
         clients = (0..<options.clientCount).map { SimulatedClient(number: $0, simulation: self) }
         for client in clients { client.begin() }
-        workers = SimulatedWorkers(self)
+        workers = WorkerLoad(self)
         workers?.begin()
         scenarios = Scenarios(self)
         scenarios?.begin()

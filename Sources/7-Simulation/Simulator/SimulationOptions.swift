@@ -128,6 +128,8 @@ public struct FaultProfile: Sendable {
     public var weights: [Fault.Kind: Int] = [:]
     /// Between one fault and the next, on average.
     public var pauseMillisecondsMean: UInt64 = 2_000
+    /// How long a fault lasts. Short durations are more likely than long ones.
+    var faultMilliseconds: ClosedRange<UInt64> = 20...15_000
     public var latency: ClosedRange<UInt64> = 50_000...2_000_000
     public var lossPerMille = 0
     public var chunkPerMille = 100
@@ -144,8 +146,12 @@ public struct FaultProfile: Sendable {
     public var promptTurnsPerMille = 1_000
     /// Between comparisons of the states of all nodes.
     public var compareSeconds: UInt64 = 15
-    /// Nil: there are no SDK workers.
-    public var workers: WorkerProfile?
+    /// The mean time between two starts of workflows for SDK workers. Nil: there are no such workers.
+    public var workerThinkMilliseconds: UInt64?
+    /// The mean time between two troubles of those workers, such as a crash or a late response. Nil: they have none.
+    public var workerTroubleMilliseconds: UInt64?
+    /// Many polls of those workers die at once, and their tasks have timeouts that outlast the recovery.
+    var hasDyingPolls = false
     /// What one further client of Temporal's API plays, each as likely as the others.
     public var scenarios: [ScenarioKind] = []
     /// Between two of them, on average.
@@ -180,7 +186,9 @@ public struct FaultProfile: Sendable {
         weights[.flipByte] = further.chance(perMille: 500) ? 0 : further.draw(1...6)
         weights[.copyDisk] = further.chance(perMille: 800) ? 0 : 1
         weights[.olderDisk] = further.chance(perMille: 800) ? 0 : 1
-        workers = WorkerProfile(drawnFrom: &further, thinkMilliseconds: thinkMilliseconds)
+        // A workflow of an SDK worker takes several times as many log entries as one that runs inside the nodes.
+        workerThinkMilliseconds = max(600, 4 * thinkMilliseconds)
+        workerTroubleMilliseconds = further.chance(perMille: 100) ? nil : further.drawLogarithmic(500...8_000)
         scenarios = ScenarioKind.ordinary
     }
 
@@ -277,7 +285,7 @@ public struct Fault: Sendable, CustomStringConvertible {
             guard at < .seconds(seconds), let kind = random.pick(kinds) else { return faults }
             faults.append(
                 Fault(
-                    kind: kind, at: at, duration: .milliseconds(random.drawLogarithmic(20...15_000)),
+                    kind: kind, at: at, duration: .milliseconds(random.drawLogarithmic(profile.faultMilliseconds)),
                     choice: random.next()))
         }
     }

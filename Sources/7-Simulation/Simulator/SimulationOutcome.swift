@@ -28,6 +28,8 @@ public struct SimulationStatistics: Sendable {
     public var executionsEnded = 0
     public var signals = 0
     public var workerLives = 0
+    /// How often an operator has answered a single attempt that a disaster has left in doubt.
+    var attemptsInDoubt = 0
     public var scenarios = 0
     /// Those of them to which the rules with a time applied throughout.
     public var calmScenarios = 0

@@ -258,7 +258,7 @@ struct SimulatorCommand: ProgramCommand {
         if speed { makeSteady(&options) }
         if calm {
             options.profile = .calm
-            options.profile?.workers = WorkerProfile()
+            options.profile?.workerThinkMilliseconds = 500
             options.profile?.scenarios = ScenarioKind.ordinary
         }
         if onlyScenarios { options.playOnly(ScenarioKind.ordinary) }

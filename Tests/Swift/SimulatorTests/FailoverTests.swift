@@ -18,11 +18,17 @@ final class FailoverTests: XCTestCase {
     }
 
     func testAnOperatorAnswersTheAttemptThatASlowSwitchHasLeftInDoubt() {
-        var options = SimulationOptions(seed: 970_200_708)
-        options.onlyFailover = .random
-        let outcome = simulate(options)
-        XCTAssertNotNil(outcome.statistics.slowlyPromotedAt)
-        XCTAssertNil(outcome.violation)
+        // The switch of this seed is slow. The load decides whether it meets a single attempt.
+        let hasAnswered = (UInt64(104)...140).contains { think in
+            var options = SimulationOptions(seed: 970_200_708)
+            options.onlyFailover = .random
+            options.workerThinkMilliseconds = think
+            let outcome = simulate(options)
+            XCTAssertNotNil(outcome.statistics.slowlyPromotedAt)
+            XCTAssertNil(outcome.violation)
+            return outcome.statistics.attemptsInDoubt > 0
+        }
+        XCTAssertTrue(hasAnswered)
     }
 
     func testEveryRuleOfTheModelHasAnInjectedBug() throws {

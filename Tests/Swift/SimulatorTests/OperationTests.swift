@@ -10,7 +10,7 @@ final class OperationTests: XCTestCase {
             options.profile = .calm
             options.profile?.pauseMillisecondsMean = 500
             options.profile?.thinkMilliseconds = 1_000
-            options.profile?.workers = WorkerProfile()
+            options.profile?.workerThinkMilliseconds = 500
             options.weights = [.backUp: 1, .loseMajority: 1, .allDisksFull: 1]
             let outcome = simulate(options)
             XCTAssertNil(outcome.violation, "seed \(seed)")

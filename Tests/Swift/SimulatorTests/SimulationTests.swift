@@ -35,7 +35,7 @@ final class SimulationTests: XCTestCase {
     func testCalmWorldWithWorkers() {
         let outcome = run(1) {
             $0.profile = .calm
-            $0.profile?.workers = WorkerProfile()
+            $0.profile?.workerThinkMilliseconds = 500
         }
         XCTAssertNil(outcome.violation)
         XCTAssertGreaterThan(outcome.statistics.executionsEnded, 10)
@@ -47,15 +47,9 @@ final class SimulationTests: XCTestCase {
         var lives = 0
         for seed in UInt64(1)...3 {
             let outcome = run(seed) {
-                var workers = WorkerProfile()
-                workers.crashPerMille = 30
-                workers.latePerMille = 30
-                workers.repeatPerMille = 30
-                workers.dropPerMille = 30
-                workers.failPerMille = 30
-                workers.deadPollPerMille = 100
                 $0.profile = .calm
-                $0.profile?.workers = workers
+                $0.profile?.workerThinkMilliseconds = 500
+                $0.profile?.workerTroubleMilliseconds = 700
             }
             XCTAssertNil(outcome.violation, "seed \(seed)")
             XCTAssertEqual(outcome.statistics.executionsEnded, outcome.statistics.executionsStarted, "seed \(seed)")

@@ -265,7 +265,7 @@ extension SimulationOptions {
         var options = self
         var random = SimulatedWorld(seed: seed).random("profile")
         var profile = self.profile ?? FaultProfile(drawnFrom: &random)
-        (profile.weights, profile.workers, profile.scenarios) = ([:], nil, [])
+        (profile.weights, profile.workerThinkMilliseconds, profile.scenarios) = ([:], nil, [])
         profile.driftPartsPerMillionMax = min(profile.driftPartsPerMillionMax, GroupProfile.driftPartsPerMillionMax)
         if self.profile == nil {
             // The other seeds try the roughest machines. Here they would leave few calls that succeed.

@@ -6,7 +6,7 @@ import RaftoralTemporalMessages
 // Bugs that the auditor catches. Each names only the features of its seeds: no script leads to it.
 extension InjectedBug {
     static let ofPlans: [InjectedBug] = [
-        // The scripts do not find these.
+        // The scenarios do not find these.
         planBug(
             "a second reset ends a child in another shard", Rule.endsHaveCauses, [.children, .resets], hasGroups: true
         ) {

@@ -21,7 +21,7 @@ struct FailoverSetup {
     private var profile = FaultProfile.calm
     private var archive = ArchiveProfile()
 
-    /// - Parameter base: gives the seed, the injected bugs, and what is traced or left out.
+    /// - Parameter base: gives the seed, the injected bugs, the load of the workers, and what is traced or left out.
     init(_ story: FailoverStory, _ base: SimulationOptions) {
         options = SimulationOptions(seed: base.seed)
         options.bugs = base.bugs
@@ -59,8 +59,8 @@ struct FailoverSetup {
             options.groupProfile?.familyPauseMilliseconds = nil
         }
         if isPlanned {
-            (options.clientCount, options.workerThinkMilliseconds) = (1, 3_000)
-            profile.workers = WorkerProfile()
+            options.clientCount = 1
+            profile.workerThinkMilliseconds = base.workerThinkMilliseconds ?? 3_000
         }
         (options.profile, options.archiveProfile) = (profile, archive)
     }

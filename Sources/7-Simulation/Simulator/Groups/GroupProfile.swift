@@ -63,8 +63,7 @@ extension FaultProfile {
         // A split begins only while all its nodes are well. Further faults aim at its steps.
         pauseMillisecondsMean = max(pauseMillisecondsMean, 1_000)
         thinkMilliseconds = max(thinkMilliseconds, 500)
-        let workerThinkMilliseconds = 4 * thinkMilliseconds
-        workers?.thinkMilliseconds = workerThinkMilliseconds
+        workerThinkMilliseconds = 4 * thinkMilliseconds
         scenarios +=
             withShards ? ScenarioKind.acrossShards : [ScenarioKind](repeating: .nexus, count: scenarios.count / 5)
         scenarioPauseMilliseconds = 1_000

@@ -50,7 +50,7 @@ extension SimulationOptions {
         profile?.tickMilliseconds = 50
         profile?.snapshotEntryCount = 16
         profile?.keptEntryCount = 2
-        profile?.workers = WorkerProfile()
+        profile?.workerThinkMilliseconds = 500
     }
 }
 

@@ -45,6 +45,9 @@ extension InjectedBug {
                 groups, weights, [mistake], 1, 90
             )
             $0.profile?.driftPartsPerMillionMax = 30_000
+            // A call to another group is given up only after 10 s.
+            $0.profile?.faultMilliseconds = 12_000...15_000
+            $0.profile?.pauseMillisecondsMean = 4_000
         }
         bug.rule = rule
         return bug

@@ -1,3 +1,4 @@
+import RaftoralAuditor
 import RaftoralCluster
 
 // Bugs of backups, restores, recoveries, full disks and derived figures. Each has to be caught by the rule that it names.
@@ -12,7 +13,7 @@ extension InjectedBug {
         operationBug("an extract loses the histories", ArchiveReader.rule, [:]) {
             ($0.usesArchive, $0.storeDistortion) = (true, "DELETE FROM run_events")
         },
-        operationBug("workers keep their caches after a restore", WorkerProcess.evictionRule, [.backUp: 1]) {
+        operationBug("workers keep their caches after a restore", Rule.restoresEvictRuns.description, [.backUp: 1]) {
             $0.bugs = [.forgetsRestores]
         },
         operationBug("a recovery loses the waiting tasks", "liveness", [.loseMajority: 1]) {
@@ -40,7 +41,7 @@ extension InjectedBug {
         var bug = bug(name, seeds: 40, seconds: 4, weights) {
             ($0.profile, $0.weights, $0.clientCount, $0.recoverySeconds) = (.calm, weights, 0, 30)
             $0.profile?.pauseMillisecondsMean = 700
-            if let scenario { $0.playOnly([scenario]) } else { $0.profile?.workers = WorkerProfile() }
+            if let scenario { $0.playOnly([scenario]) } else { $0.profile?.workerThinkMilliseconds = 100 }
             inject(&$0)
         }
         bug.rule = rule

@@ -11,6 +11,7 @@ final class Outside {
     var addresses: () -> [HostPort] = { [] }
     /// Returns the data that puts a new namespace into some groups.
     var anyPlacement: () -> [String: String] = { [:] }
+    var onRefusal: (_ path: String, GRPCStatus) -> Void = { _, _ in }
     /// The nodes of a cluster that a promotion has replaced, and that have started since.
     var replaced: Set<HostPort> = []
     var hasGroups = false
@@ -62,6 +63,7 @@ final class Outside {
             guard replaced.contains(address), !answer.isEmpty else { return }
             auditor.report(.replacedClusterRests, "\(address) has answered \(path)")
         case .failure(let status):
+            if status.isRefusal { onRefusal(path, status) }
             if !status.isPassing, !status.isRefusal { auditor.report(.callsAreAnswered, "\(path): \(status)") }
         }
     }

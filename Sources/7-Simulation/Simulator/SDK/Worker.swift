@@ -22,6 +22,8 @@ final class Worker {
         var pollCount: Int
         var handlesOperations: Bool
         var runsSamples = false
+        /// The worker cancels 3 of 10 polls just after they have reached their node.
+        var hasDyingPolls = false
         /// Empty if it has no version.
         var build = ""
 
@@ -46,6 +48,8 @@ final class Worker {
     private var cache: [String: WorkflowCode] = [:]
     /// What follows from the last completed task of each run. It may be outdated, which the server has to notice.
     private var assumptions: [String: (code: WorkflowCode, history: AssumedHistory)] = [:]
+    /// The cached runs that may have events which a restore has undone.
+    private var staleRunIDs: Set<String> = []
     private let finisher: StepFinisher
     private var failureCount = 0
     private var cancelsPollsUntil: Nanoseconds = 0
@@ -124,9 +128,13 @@ final class Worker {
         disconnect()
     }
 
+    /// From now on, the cluster has to evict each cached run before it gives this worker a task of that run.
+    func markCacheAsStale() { staleRunIDs = Set(cache.keys) }
+
     /// Returns nil if the poll has failed.
     private func send<Request: MethodRequest>(poll request: Request) async -> Request.Answer? {
-        let lifetime = outside.now < cancelsPollsUntil ? random.drawLogarithmic(10_000...2_000_000) : nil
+        var lifetime = outside.now < cancelsPollsUntil ? random.drawLogarithmic(10_000...2_000_000) : nil
+        if settings.hasDyingPolls, random.chance(perMille: 300) { lifetime = .milliseconds(random.draw(1...2)) }
         let result = await caller.attempt(
             Request.methodPath, request.encoded(), timeout: .seconds(Self.pollSeconds), cancelledAfter: lifetime)
         return try? Request.Answer(decoding: result.get())
@@ -240,8 +248,15 @@ final class Worker {
 
     /// A cached run takes only the events that are new to it. Returns nil if the task does not fit the cache or the history.
     private func replay(_ task: WorkflowTask, of execution: Temporal.WorkflowExecution) async -> WorkflowCode? {
+        let isStale = staleRunIDs.remove(execution.runID) != nil
         guard !task.isEviction else { return nil }
+        if isStale { outside.auditor.report(.restoresEvictRuns, "\(identity) still has run \(execution.runID)") }
         var events = Temporal.events(of: task.history)
+        if task.query.isEmpty, task.nextPageToken.isEmpty, let last = events.last, last.eventID != task.startedEventID {
+            outside.auditor.report(
+                .decisionsFollowHistory, of: execution.workflowID,
+                "task \(task.startedEventID) of run \(execution.runID) has the events up to \(last.eventID)")
+        }
         if !task.nextPageToken.isEmpty {
             guard let rest = await caller.history(of: execution, from: task.nextPageToken) else { return nil }
             events += rest

@@ -9,7 +9,7 @@ final class Workers {
     private unowned let outside: Outside
     private let network: SimulatedNetwork
     private var random: SeededRandom
-    private var lifeCount = 0
+    private(set) var lifeCount = 0
     private var isOver = false
 
     init(_ outside: Outside, _ network: SimulatedNetwork) {
@@ -26,7 +26,7 @@ final class Workers {
         }
     }
 
-    private func start(on host: String, _ settings: Worker.Settings) {
+    func start(on host: String, _ settings: Worker.Settings) {
         guard !isOver else { return }
         lifeCount += 1
         let machine = ClientMachine(host, network, seed: random.next())
@@ -39,13 +39,14 @@ final class Workers {
         worker.begin()
     }
 
-    /// Its cache and its tasks are gone.
-    func restart(_ worker: Worker) {
+    /// The worker loses its cache and its tasks.
+    /// - Parameter silently: its machine goes with the process, so the nodes hear nothing of it.
+    func restart(_ worker: Worker, silently: Bool = false) {
         // Not in the middle of its own turn.
         outside.world.schedule(after: 1) { [unowned self] in
             guard let place = running.firstIndex(where: { $0 === worker }) else { return }
             running.remove(at: place)
-            network.hostDown(worker.machine.loop, silently: false)
+            network.hostDown(worker.machine.loop, silently: silently)
             worker.end()
             outside.world.schedule(after: .milliseconds(random.drawLogarithmic(10...2_000))) { [unowned self] in
                 start(on: worker.machine.loop.host, worker.settings)

@@ -3,7 +3,7 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralTemporalMessages
 
-/// The code of every workflow of a plan. Its state follows from the events of its run, and it obeys the orders in them.
+/// The code of every workflow of a plan, and of `WorkerLoad`. Its state follows from the events of its run, and it obeys the orders in them.
 struct WorkflowCode {
     typealias Command = Temporal.Command.Attributes
 
@@ -300,10 +300,11 @@ struct WorkflowCode {
     private static func activity(_ type: String, id: String) -> Command {
         var policy = retryPolicy(attempts: pausingTypes[type] ?? (type == "single" ? 1 : 0))
         if pausingTypes[type] != nil { policy.nonRetryableErrorTypes = [OnMaxAttempts.pause.errorType] }
+        let timeout = type == "patient" ? LoadWorkflow.longTimeout : .init(seconds: 4)
         return .scheduleActivityTaskCommandAttributes(
             .init(
                 activityID: id, activityType: .init(name: type), taskQueue: .init(name: queue),
-                input: Temporal.payloads(text: id), startToCloseTimeout: .init(seconds: 4), retryPolicy: policy,
+                input: Temporal.payloads(text: id), startToCloseTimeout: timeout, retryPolicy: policy,
                 requestEagerExecution: id.utf8.last.map { $0 % 3 == 0 } ?? false))
     }
 }

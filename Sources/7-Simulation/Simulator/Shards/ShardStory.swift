@@ -44,7 +44,7 @@ extension SimulationOptions {
             groups.familyLimit = 1
         } else {
             clientCount = 0
-            profile?.workers = nil
+            profile?.workerThinkMilliseconds = nil
         }
         if story == .lateAnswers { profile?.driftPartsPerMillionMax = GroupProfile.driftPartsPerMillionMax }
         (groupStory, groupProfile) = (story, groups)

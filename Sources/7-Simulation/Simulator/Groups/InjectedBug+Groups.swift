@@ -16,7 +16,7 @@ extension InjectedBug {
         nexusBug("an answer does not raise the time", .skipsTimeOfAnswers, [:], GroupChecker.cutRule),
         nexusBug(
             "a completion without an answer counts as delivered", .dropsUnansweredCompletions, [.kill: 1, .isolate: 1],
-            NexusScenario.oneResult),
+            ExerciseKind.nexus.rule.description),
     ]
 
     private static func splitBug(_ name: String, _ mistake: InjectedBugs.Kind, _ story: GroupStory, _ rule: String)
@@ -45,6 +45,9 @@ extension InjectedBug {
                 groups, weights, [mistake], 1, 90
             )
             $0.profile?.driftPartsPerMillionMax = 30_000
+            // A call to another group is given up only after 10 s.
+            $0.profile?.faultMilliseconds = 12_000...15_000
+            $0.profile?.pauseMillisecondsMean = 4_000
         }
         bug.rule = rule
         return bug

@@ -1158,22 +1158,6 @@ const ProtobufCServiceDescriptor raftoral__export_service__descriptor =
   raftoral__export_service__method_descriptors,
   raftoral__export_service__method_indices_by_name
 };
-void raftoral__export_service__export_runs(ProtobufCService *service,
-                                           const Raftoral__ExportRunsRequest *input,
-                                           Raftoral__ExportRunsResponse_Closure closure,
-                                           void *closure_data)
-{
-  assert(service->descriptor == &raftoral__export_service__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__export_service__hold_run(ProtobufCService *service,
-                                        const Raftoral__HoldRunRequest *input,
-                                        Raftoral__HoldRunResponse_Closure closure,
-                                        void *closure_data)
-{
-  assert(service->descriptor == &raftoral__export_service__descriptor);
-  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void raftoral__export_service__init (Raftoral__ExportService_Service *service,
                                      Raftoral__ExportService_ServiceDestroy destroy)
 {
@@ -1203,30 +1187,6 @@ const ProtobufCServiceDescriptor raftoral__shard_transfer_service__descriptor =
   raftoral__shard_transfer_service__method_descriptors,
   raftoral__shard_transfer_service__method_indices_by_name
 };
-void raftoral__shard_transfer_service__survey_families(ProtobufCService *service,
-                                                       const Raftoral__SurveyFamiliesRequest *input,
-                                                       Raftoral__SurveyFamiliesResponse_Closure closure,
-                                                       void *closure_data)
-{
-  assert(service->descriptor == &raftoral__shard_transfer_service__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__shard_transfer_service__check_hold(ProtobufCService *service,
-                                                  const Raftoral__CheckHoldRequest *input,
-                                                  Raftoral__CheckHoldResponse_Closure closure,
-                                                  void *closure_data)
-{
-  assert(service->descriptor == &raftoral__shard_transfer_service__descriptor);
-  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__shard_transfer_service__sync_import(ProtobufCService *service,
-                                                   const Raftoral__SyncImportRequest *input,
-                                                   Raftoral__SyncImportResponse_Closure closure,
-                                                   void *closure_data)
-{
-  assert(service->descriptor == &raftoral__shard_transfer_service__descriptor);
-  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void raftoral__shard_transfer_service__init (Raftoral__ShardTransferService_Service *service,
                                              Raftoral__ShardTransferService_ServiceDestroy destroy)
 {

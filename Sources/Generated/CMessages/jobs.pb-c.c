@@ -713,30 +713,6 @@ const ProtobufCServiceDescriptor raftoral__shard_job_service__descriptor =
   raftoral__shard_job_service__method_descriptors,
   raftoral__shard_job_service__method_indices_by_name
 };
-void raftoral__shard_job_service__sync_batch_part(ProtobufCService *service,
-                                                  const Raftoral__SyncBatchPartRequest *input,
-                                                  Raftoral__SyncBatchPartResponse_Closure closure,
-                                                  void *closure_data)
-{
-  assert(service->descriptor == &raftoral__shard_job_service__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__shard_job_service__examine_relative(ProtobufCService *service,
-                                                   const Raftoral__ExamineRelativeRequest *input,
-                                                   Raftoral__ExamineRelativeResponse_Closure closure,
-                                                   void *closure_data)
-{
-  assert(service->descriptor == &raftoral__shard_job_service__descriptor);
-  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__shard_job_service__reset_relative(ProtobufCService *service,
-                                                 const Raftoral__ResetRelativeRequest *input,
-                                                 Raftoral__ResetRelativeResponse_Closure closure,
-                                                 void *closure_data)
-{
-  assert(service->descriptor == &raftoral__shard_job_service__descriptor);
-  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void raftoral__shard_job_service__init (Raftoral__ShardJobService_Service *service,
                                         Raftoral__ShardJobService_ServiceDestroy destroy)
 {

@@ -907,30 +907,6 @@ const ProtobufCServiceDescriptor raftoral__shard_list_service__descriptor =
   raftoral__shard_list_service__method_descriptors,
   raftoral__shard_list_service__method_indices_by_name
 };
-void raftoral__shard_list_service__list_shard(ProtobufCService *service,
-                                              const Raftoral__ListShardRequest *input,
-                                              Raftoral__ListShardResponse_Closure closure,
-                                              void *closure_data)
-{
-  assert(service->descriptor == &raftoral__shard_list_service__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__shard_list_service__get_stuck_children(ProtobufCService *service,
-                                                      const Raftoral__GetStuckChildrenRequest *input,
-                                                      Raftoral__GetWaitsResponse_Closure closure,
-                                                      void *closure_data)
-{
-  assert(service->descriptor == &raftoral__shard_list_service__descriptor);
-  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__shard_list_service__get_blocked_runs(ProtobufCService *service,
-                                                    const Raftoral__GetBlockedRunsRequest *input,
-                                                    Raftoral__GetBlockedRunsResponse_Closure closure,
-                                                    void *closure_data)
-{
-  assert(service->descriptor == &raftoral__shard_list_service__descriptor);
-  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void raftoral__shard_list_service__init (Raftoral__ShardListService_Service *service,
                                          Raftoral__ShardListService_ServiceDestroy destroy)
 {

@@ -765,46 +765,6 @@ const ProtobufCServiceDescriptor raftoral__message_service__descriptor =
   raftoral__message_service__method_descriptors,
   raftoral__message_service__method_indices_by_name
 };
-void raftoral__message_service__deliver_messages(ProtobufCService *service,
-                                                 const Raftoral__DeliverMessagesRequest *input,
-                                                 Raftoral__DeliverMessagesResponse_Closure closure,
-                                                 void *closure_data)
-{
-  assert(service->descriptor == &raftoral__message_service__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__message_service__confirm_answers(ProtobufCService *service,
-                                                const Raftoral__ConfirmAnswersRequest *input,
-                                                Raftoral__ConfirmAnswersResponse_Closure closure,
-                                                void *closure_data)
-{
-  assert(service->descriptor == &raftoral__message_service__descriptor);
-  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__message_service__find_last_runs(ProtobufCService *service,
-                                               const Raftoral__FindLastRunsRequest *input,
-                                               Raftoral__FindLastRunsResponse_Closure closure,
-                                               void *closure_data)
-{
-  assert(service->descriptor == &raftoral__message_service__descriptor);
-  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__message_service__find_partners(ProtobufCService *service,
-                                              const Raftoral__FindPartnersRequest *input,
-                                              Raftoral__FindPartnersResponse_Closure closure,
-                                              void *closure_data)
-{
-  assert(service->descriptor == &raftoral__message_service__descriptor);
-  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__message_service__find_object_ids(ProtobufCService *service,
-                                                const Raftoral__FindObjectIDsRequest *input,
-                                                Raftoral__FindObjectIDsResponse_Closure closure,
-                                                void *closure_data)
-{
-  assert(service->descriptor == &raftoral__message_service__descriptor);
-  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void raftoral__message_service__init (Raftoral__MessageService_Service *service,
                                       Raftoral__MessageService_ServiceDestroy destroy)
 {

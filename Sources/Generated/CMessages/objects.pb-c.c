@@ -1580,54 +1580,6 @@ const ProtobufCServiceDescriptor raftoral__object_service__descriptor =
   raftoral__object_service__method_descriptors,
   raftoral__object_service__method_indices_by_name
 };
-void raftoral__object_service__read_object(ProtobufCService *service,
-                                           const Raftoral__ReadObjectRequest *input,
-                                           Raftoral__ReadObjectResponse_Closure closure,
-                                           void *closure_data)
-{
-  assert(service->descriptor == &raftoral__object_service__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__object_service__describe_object(ProtobufCService *service,
-                                               const Raftoral__DescribeObjectRequest *input,
-                                               Raftoral__DescribeObjectResponse_Closure closure,
-                                               void *closure_data)
-{
-  assert(service->descriptor == &raftoral__object_service__descriptor);
-  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__object_service__list_objects(ProtobufCService *service,
-                                            const Raftoral__ListObjectsRequest *input,
-                                            Raftoral__ListObjectsResponse_Closure closure,
-                                            void *closure_data)
-{
-  assert(service->descriptor == &raftoral__object_service__descriptor);
-  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__object_service__delete_object(ProtobufCService *service,
-                                             const Raftoral__DeleteObjectRequest *input,
-                                             Raftoral__DeleteObjectResponse_Closure closure,
-                                             void *closure_data)
-{
-  assert(service->descriptor == &raftoral__object_service__descriptor);
-  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__object_service__preview_correction(ProtobufCService *service,
-                                                  const Raftoral__PreviewCorrectionRequest *input,
-                                                  Raftoral__PreviewCorrectionResponse_Closure closure,
-                                                  void *closure_data)
-{
-  assert(service->descriptor == &raftoral__object_service__descriptor);
-  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__object_service__correct_object(ProtobufCService *service,
-                                              const Raftoral__CorrectObjectRequest *input,
-                                              Raftoral__CorrectObjectResponse_Closure closure,
-                                              void *closure_data)
-{
-  assert(service->descriptor == &raftoral__object_service__descriptor);
-  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void raftoral__object_service__init (Raftoral__ObjectService_Service *service,
                                      Raftoral__ObjectService_ServiceDestroy destroy)
 {

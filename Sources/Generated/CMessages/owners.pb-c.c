@@ -1162,30 +1162,6 @@ const ProtobufCServiceDescriptor raftoral__owner_service__descriptor =
   raftoral__owner_service__method_descriptors,
   raftoral__owner_service__method_indices_by_name
 };
-void raftoral__owner_service__open_session(ProtobufCService *service,
-                                           const Raftoral__OpenSessionRequest *input,
-                                           Raftoral__OpenSessionResponse_Closure closure,
-                                           void *closure_data)
-{
-  assert(service->descriptor == &raftoral__owner_service__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__owner_service__exchange_runs(ProtobufCService *service,
-                                            const Raftoral__ExchangeRunsRequest *input,
-                                            Raftoral__ExchangeRunsResponse_Closure closure,
-                                            void *closure_data)
-{
-  assert(service->descriptor == &raftoral__owner_service__descriptor);
-  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__owner_service__close_session(ProtobufCService *service,
-                                            const Raftoral__CloseSessionRequest *input,
-                                            Raftoral__CloseSessionResponse_Closure closure,
-                                            void *closure_data)
-{
-  assert(service->descriptor == &raftoral__owner_service__descriptor);
-  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void raftoral__owner_service__init (Raftoral__OwnerService_Service *service,
                                     Raftoral__OwnerService_ServiceDestroy destroy)
 {

@@ -628,14 +628,6 @@ const ProtobufCServiceDescriptor grpc__reflection__v1__server_reflection__descri
   grpc__reflection__v1__server_reflection__method_descriptors,
   grpc__reflection__v1__server_reflection__method_indices_by_name
 };
-void grpc__reflection__v1__server_reflection__server_reflection_info(ProtobufCService *service,
-                                                                     const Grpc__Reflection__V1__ServerReflectionRequest *input,
-                                                                     Grpc__Reflection__V1__ServerReflectionResponse_Closure closure,
-                                                                     void *closure_data)
-{
-  assert(service->descriptor == &grpc__reflection__v1__server_reflection__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void grpc__reflection__v1__server_reflection__init (Grpc__Reflection__V1__ServerReflection_Service *service,
                                                     Grpc__Reflection__V1__ServerReflection_ServiceDestroy destroy)
 {

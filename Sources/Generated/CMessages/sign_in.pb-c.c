@@ -709,38 +709,6 @@ const ProtobufCServiceDescriptor raftoral__sign_in_service__descriptor =
   raftoral__sign_in_service__method_descriptors,
   raftoral__sign_in_service__method_indices_by_name
 };
-void raftoral__sign_in_service__get_sign_in(ProtobufCService *service,
-                                            const Raftoral__GetSignInRequest *input,
-                                            Raftoral__GetSignInResponse_Closure closure,
-                                            void *closure_data)
-{
-  assert(service->descriptor == &raftoral__sign_in_service__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__sign_in_service__begin_sign_in(ProtobufCService *service,
-                                              const Raftoral__BeginSignInRequest *input,
-                                              Raftoral__BeginSignInResponse_Closure closure,
-                                              void *closure_data)
-{
-  assert(service->descriptor == &raftoral__sign_in_service__descriptor);
-  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__sign_in_service__finish_sign_in(ProtobufCService *service,
-                                               const Raftoral__FinishSignInRequest *input,
-                                               Raftoral__FinishSignInResponse_Closure closure,
-                                               void *closure_data)
-{
-  assert(service->descriptor == &raftoral__sign_in_service__descriptor);
-  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__sign_in_service__sign_out(ProtobufCService *service,
-                                         const Raftoral__SignOutRequest *input,
-                                         Raftoral__SignOutResponse_Closure closure,
-                                         void *closure_data)
-{
-  assert(service->descriptor == &raftoral__sign_in_service__descriptor);
-  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void raftoral__sign_in_service__init (Raftoral__SignInService_Service *service,
                                       Raftoral__SignInService_ServiceDestroy destroy)
 {

@@ -508,22 +508,6 @@ const ProtobufCServiceDescriptor raftoral__standby_service__descriptor =
   raftoral__standby_service__method_descriptors,
   raftoral__standby_service__method_indices_by_name
 };
-void raftoral__standby_service__describe_standby(ProtobufCService *service,
-                                                 const Raftoral__DescribeStandbyRequest *input,
-                                                 Raftoral__DescribeStandbyResponse_Closure closure,
-                                                 void *closure_data)
-{
-  assert(service->descriptor == &raftoral__standby_service__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__standby_service__detach_standby(ProtobufCService *service,
-                                               const Raftoral__DetachStandbyRequest *input,
-                                               Raftoral__DescribeStandbyResponse_Closure closure,
-                                               void *closure_data)
-{
-  assert(service->descriptor == &raftoral__standby_service__descriptor);
-  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void raftoral__standby_service__init (Raftoral__StandbyService_Service *service,
                                       Raftoral__StandbyService_ServiceDestroy destroy)
 {

@@ -1149,38 +1149,6 @@ const ProtobufCServiceDescriptor raftoral__step_service__descriptor =
   raftoral__step_service__method_descriptors,
   raftoral__step_service__method_indices_by_name
 };
-void raftoral__step_service__get_paused_steps(ProtobufCService *service,
-                                              const Raftoral__GetPausedStepsRequest *input,
-                                              Raftoral__GetPausedStepsResponse_Closure closure,
-                                              void *closure_data)
-{
-  assert(service->descriptor == &raftoral__step_service__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__step_service__answer_step(ProtobufCService *service,
-                                         const Raftoral__AnswerStepRequest *input,
-                                         Raftoral__AnswerStepResponse_Closure closure,
-                                         void *closure_data)
-{
-  assert(service->descriptor == &raftoral__step_service__descriptor);
-  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__step_service__start_batch_answer(ProtobufCService *service,
-                                                const Raftoral__StartBatchAnswerRequest *input,
-                                                Raftoral__StartBatchAnswerResponse_Closure closure,
-                                                void *closure_data)
-{
-  assert(service->descriptor == &raftoral__step_service__descriptor);
-  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
-void raftoral__step_service__finish_step(ProtobufCService *service,
-                                         const Raftoral__FinishStepRequest *input,
-                                         Raftoral__FinishStepResponse_Closure closure,
-                                         void *closure_data)
-{
-  assert(service->descriptor == &raftoral__step_service__descriptor);
-  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void raftoral__step_service__init (Raftoral__StepService_Service *service,
                                    Raftoral__StepService_ServiceDestroy destroy)
 {

@@ -880,14 +880,6 @@ const ProtobufCServiceDescriptor raftoral__timeline_service__descriptor =
   raftoral__timeline_service__method_descriptors,
   raftoral__timeline_service__method_indices_by_name
 };
-void raftoral__timeline_service__get_timeline(ProtobufCService *service,
-                                              const Raftoral__GetTimelineRequest *input,
-                                              Raftoral__GetTimelineResponse_Closure closure,
-                                              void *closure_data)
-{
-  assert(service->descriptor == &raftoral__timeline_service__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
-}
 void raftoral__timeline_service__init (Raftoral__TimelineService_Service *service,
                                        Raftoral__TimelineService_ServiceDestroy destroy)
 {

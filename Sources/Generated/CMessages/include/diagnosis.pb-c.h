@@ -2878,62 +2878,6 @@ void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *serv
       function_prefix__ ## get_pollers,\
       function_prefix__ ## get_node_report,\
       function_prefix__ ## get_group_overview  }
-void raftoral__diagnosis_service__get_overview(ProtobufCService *service,
-                                               const Raftoral__GetOverviewRequest *input,
-                                               Raftoral__GetOverviewResponse_Closure closure,
-                                               void *closure_data);
-void raftoral__diagnosis_service__get_waits(ProtobufCService *service,
-                                            const Raftoral__GetWaitsRequest *input,
-                                            Raftoral__GetWaitsResponse_Closure closure,
-                                            void *closure_data);
-void raftoral__diagnosis_service__list_queues(ProtobufCService *service,
-                                              const Raftoral__ListQueuesRequest *input,
-                                              Raftoral__ListQueuesResponse_Closure closure,
-                                              void *closure_data);
-void raftoral__diagnosis_service__get_workers(ProtobufCService *service,
-                                              const Raftoral__GetWorkersRequest *input,
-                                              Raftoral__GetWorkersResponse_Closure closure,
-                                              void *closure_data);
-void raftoral__diagnosis_service__list_lost_attempts(ProtobufCService *service,
-                                                     const Raftoral__ListLostAttemptsRequest *input,
-                                                     Raftoral__ListLostAttemptsResponse_Closure closure,
-                                                     void *closure_data);
-void raftoral__diagnosis_service__decide_lost_attempt(ProtobufCService *service,
-                                                      const Raftoral__DecideLostAttemptRequest *input,
-                                                      Raftoral__DecideLostAttemptResponse_Closure closure,
-                                                      void *closure_data);
-void raftoral__diagnosis_service__release_restored_work(ProtobufCService *service,
-                                                        const Raftoral__ReleaseRestoredWorkRequest *input,
-                                                        Raftoral__ReleaseRestoredWorkResponse_Closure closure,
-                                                        void *closure_data);
-void raftoral__diagnosis_service__resend_callbacks(ProtobufCService *service,
-                                                   const Raftoral__ResendCallbacksRequest *input,
-                                                   Raftoral__ResendCallbacksResponse_Closure closure,
-                                                   void *closure_data);
-void raftoral__diagnosis_service__get_failures(ProtobufCService *service,
-                                               const Raftoral__GetFailuresRequest *input,
-                                               Raftoral__GetFailuresResponse_Closure closure,
-                                               void *closure_data);
-void raftoral__diagnosis_service__search_workflows(ProtobufCService *service,
-                                                   const Raftoral__SearchWorkflowsRequest *input,
-                                                   Raftoral__SearchWorkflowsResponse_Closure closure,
-                                                   void *closure_data);
-void raftoral__diagnosis_service__check_filter(ProtobufCService *service,
-                                               const Raftoral__CheckFilterRequest *input,
-                                               Raftoral__CheckFilterResponse_Closure closure,
-                                               void *closure_data);
-void raftoral__diagnosis_service__get_pollers(ProtobufCService *service,
-                                              const Raftoral__GetPollersRequest *input,
-                                              Raftoral__GetPollersResponse_Closure closure,
-                                              void *closure_data);
-void raftoral__diagnosis_service__get_node_report(ProtobufCService *service,
-                                                  const Raftoral__GetNodeReportRequest *input,
-                                                  Raftoral__GetNodeReportResponse_Closure closure,
-                                                  void *closure_data);
-void raftoral__diagnosis_service__get_group_overview(ProtobufCService *service,
-                                                     const Raftoral__GetGroupOverviewRequest *input,
-                                                     Raftoral__GetOverviewResponse_Closure closure,
-                                                     void *closure_data);
 typedef struct Raftoral__RepairService_Service Raftoral__RepairService_Service;
 struct Raftoral__RepairService_Service
 {
@@ -2996,46 +2940,6 @@ void raftoral__repair_service__init (Raftoral__RepairService_Service *service,
       function_prefix__ ## start_batch_dismissal,\
       function_prefix__ ## start_batch_pause,\
       function_prefix__ ## select_batch_runs  }
-void raftoral__repair_service__plan_repair(ProtobufCService *service,
-                                           const Raftoral__PlanRepairRequest *input,
-                                           Raftoral__RepairPlan_Closure closure,
-                                           void *closure_data);
-void raftoral__repair_service__repair_run(ProtobufCService *service,
-                                          const Raftoral__RepairRunRequest *input,
-                                          Raftoral__RepairRunResponse_Closure closure,
-                                          void *closure_data);
-void raftoral__repair_service__plan_batch_repair(ProtobufCService *service,
-                                                 const Raftoral__PlanBatchRepairRequest *input,
-                                                 Raftoral__PlanBatchRepairResponse_Closure closure,
-                                                 void *closure_data);
-void raftoral__repair_service__start_batch_repair(ProtobufCService *service,
-                                                  const Raftoral__StartBatchRepairRequest *input,
-                                                  Raftoral__StartBatchRepairResponse_Closure closure,
-                                                  void *closure_data);
-void raftoral__repair_service__plan_copy(ProtobufCService *service,
-                                         const Raftoral__PlanCopyRequest *input,
-                                         Raftoral__PlanCopyResponse_Closure closure,
-                                         void *closure_data);
-void raftoral__repair_service__start_batch_reset(ProtobufCService *service,
-                                                 const Raftoral__StartBatchResetRequest *input,
-                                                 Raftoral__StartBatchResetResponse_Closure closure,
-                                                 void *closure_data);
-void raftoral__repair_service__dismiss_failure(ProtobufCService *service,
-                                               const Raftoral__DismissFailureRequest *input,
-                                               Raftoral__DismissFailureResponse_Closure closure,
-                                               void *closure_data);
-void raftoral__repair_service__start_batch_dismissal(ProtobufCService *service,
-                                                     const Raftoral__StartBatchDismissalRequest *input,
-                                                     Raftoral__StartBatchDismissalResponse_Closure closure,
-                                                     void *closure_data);
-void raftoral__repair_service__start_batch_pause(ProtobufCService *service,
-                                                 const Raftoral__StartBatchPauseRequest *input,
-                                                 Raftoral__StartBatchPauseResponse_Closure closure,
-                                                 void *closure_data);
-void raftoral__repair_service__select_batch_runs(ProtobufCService *service,
-                                                 const Raftoral__SelectBatchRunsRequest *input,
-                                                 Raftoral__SelectBatchRunsResponse_Closure closure,
-                                                 void *closure_data);
 
 /* --- descriptors --- */
 

@@ -482,14 +482,6 @@ void raftoral__export_service__init (Raftoral__ExportService_Service *service,
     { RAFTORAL__EXPORT_SERVICE__BASE_INIT,\
       function_prefix__ ## export_runs,\
       function_prefix__ ## hold_run  }
-void raftoral__export_service__export_runs(ProtobufCService *service,
-                                           const Raftoral__ExportRunsRequest *input,
-                                           Raftoral__ExportRunsResponse_Closure closure,
-                                           void *closure_data);
-void raftoral__export_service__hold_run(ProtobufCService *service,
-                                        const Raftoral__HoldRunRequest *input,
-                                        Raftoral__HoldRunResponse_Closure closure,
-                                        void *closure_data);
 typedef struct Raftoral__ShardTransferService_Service Raftoral__ShardTransferService_Service;
 struct Raftoral__ShardTransferService_Service
 {
@@ -517,18 +509,6 @@ void raftoral__shard_transfer_service__init (Raftoral__ShardTransferService_Serv
       function_prefix__ ## survey_families,\
       function_prefix__ ## check_hold,\
       function_prefix__ ## sync_import  }
-void raftoral__shard_transfer_service__survey_families(ProtobufCService *service,
-                                                       const Raftoral__SurveyFamiliesRequest *input,
-                                                       Raftoral__SurveyFamiliesResponse_Closure closure,
-                                                       void *closure_data);
-void raftoral__shard_transfer_service__check_hold(ProtobufCService *service,
-                                                  const Raftoral__CheckHoldRequest *input,
-                                                  Raftoral__CheckHoldResponse_Closure closure,
-                                                  void *closure_data);
-void raftoral__shard_transfer_service__sync_import(ProtobufCService *service,
-                                                   const Raftoral__SyncImportRequest *input,
-                                                   Raftoral__SyncImportResponse_Closure closure,
-                                                   void *closure_data);
 
 /* --- descriptors --- */
 

@@ -721,38 +721,6 @@ void raftoral__group_service__init (Raftoral__GroupService_Service *service,
       function_prefix__ ## close_group,\
       function_prefix__ ## assign_node,\
       function_prefix__ ## describe_group  }
-void raftoral__group_service__add_group(ProtobufCService *service,
-                                        const Raftoral__AddGroupRequest *input,
-                                        Raftoral__AddGroupResponse_Closure closure,
-                                        void *closure_data);
-void raftoral__group_service__list_groups(ProtobufCService *service,
-                                          const Raftoral__ListGroupsRequest *input,
-                                          Raftoral__ListGroupsResponse_Closure closure,
-                                          void *closure_data);
-void raftoral__group_service__split_group(ProtobufCService *service,
-                                          const Raftoral__SplitGroupRequest *input,
-                                          Raftoral__SplitGroupResponse_Closure closure,
-                                          void *closure_data);
-void raftoral__group_service__abort_split(ProtobufCService *service,
-                                          const Raftoral__AbortSplitRequest *input,
-                                          Raftoral__AbortSplitResponse_Closure closure,
-                                          void *closure_data);
-void raftoral__group_service__remove_group(ProtobufCService *service,
-                                           const Raftoral__RemoveGroupRequest *input,
-                                           Raftoral__RemoveGroupResponse_Closure closure,
-                                           void *closure_data);
-void raftoral__group_service__close_group(ProtobufCService *service,
-                                          const Raftoral__CloseGroupRequest *input,
-                                          Raftoral__CloseGroupResponse_Closure closure,
-                                          void *closure_data);
-void raftoral__group_service__assign_node(ProtobufCService *service,
-                                          const Raftoral__AssignNodeRequest *input,
-                                          Raftoral__AssignNodeResponse_Closure closure,
-                                          void *closure_data);
-void raftoral__group_service__describe_group(ProtobufCService *service,
-                                             const Raftoral__DescribeGroupRequest *input,
-                                             Raftoral__DescribeGroupResponse_Closure closure,
-                                             void *closure_data);
 
 /* --- descriptors --- */
 

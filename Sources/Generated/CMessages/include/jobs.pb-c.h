@@ -287,18 +287,6 @@ void raftoral__shard_job_service__init (Raftoral__ShardJobService_Service *servi
       function_prefix__ ## sync_batch_part,\
       function_prefix__ ## examine_relative,\
       function_prefix__ ## reset_relative  }
-void raftoral__shard_job_service__sync_batch_part(ProtobufCService *service,
-                                                  const Raftoral__SyncBatchPartRequest *input,
-                                                  Raftoral__SyncBatchPartResponse_Closure closure,
-                                                  void *closure_data);
-void raftoral__shard_job_service__examine_relative(ProtobufCService *service,
-                                                   const Raftoral__ExamineRelativeRequest *input,
-                                                   Raftoral__ExamineRelativeResponse_Closure closure,
-                                                   void *closure_data);
-void raftoral__shard_job_service__reset_relative(ProtobufCService *service,
-                                                 const Raftoral__ResetRelativeRequest *input,
-                                                 Raftoral__ResetRelativeResponse_Closure closure,
-                                                 void *closure_data);
 
 /* --- descriptors --- */
 

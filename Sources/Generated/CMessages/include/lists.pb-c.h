@@ -386,18 +386,6 @@ void raftoral__shard_list_service__init (Raftoral__ShardListService_Service *ser
       function_prefix__ ## list_shard,\
       function_prefix__ ## get_stuck_children,\
       function_prefix__ ## get_blocked_runs  }
-void raftoral__shard_list_service__list_shard(ProtobufCService *service,
-                                              const Raftoral__ListShardRequest *input,
-                                              Raftoral__ListShardResponse_Closure closure,
-                                              void *closure_data);
-void raftoral__shard_list_service__get_stuck_children(ProtobufCService *service,
-                                                      const Raftoral__GetStuckChildrenRequest *input,
-                                                      Raftoral__GetWaitsResponse_Closure closure,
-                                                      void *closure_data);
-void raftoral__shard_list_service__get_blocked_runs(ProtobufCService *service,
-                                                    const Raftoral__GetBlockedRunsRequest *input,
-                                                    Raftoral__GetBlockedRunsResponse_Closure closure,
-                                                    void *closure_data);
 
 /* --- descriptors --- */
 

@@ -385,26 +385,6 @@ void raftoral__message_service__init (Raftoral__MessageService_Service *service,
       function_prefix__ ## find_last_runs,\
       function_prefix__ ## find_partners,\
       function_prefix__ ## find_object_ids  }
-void raftoral__message_service__deliver_messages(ProtobufCService *service,
-                                                 const Raftoral__DeliverMessagesRequest *input,
-                                                 Raftoral__DeliverMessagesResponse_Closure closure,
-                                                 void *closure_data);
-void raftoral__message_service__confirm_answers(ProtobufCService *service,
-                                                const Raftoral__ConfirmAnswersRequest *input,
-                                                Raftoral__ConfirmAnswersResponse_Closure closure,
-                                                void *closure_data);
-void raftoral__message_service__find_last_runs(ProtobufCService *service,
-                                               const Raftoral__FindLastRunsRequest *input,
-                                               Raftoral__FindLastRunsResponse_Closure closure,
-                                               void *closure_data);
-void raftoral__message_service__find_partners(ProtobufCService *service,
-                                              const Raftoral__FindPartnersRequest *input,
-                                              Raftoral__FindPartnersResponse_Closure closure,
-                                              void *closure_data);
-void raftoral__message_service__find_object_ids(ProtobufCService *service,
-                                                const Raftoral__FindObjectIDsRequest *input,
-                                                Raftoral__FindObjectIDsResponse_Closure closure,
-                                                void *closure_data);
 
 /* --- descriptors --- */
 

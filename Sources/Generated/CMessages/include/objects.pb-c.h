@@ -598,30 +598,6 @@ void raftoral__object_service__init (Raftoral__ObjectService_Service *service,
       function_prefix__ ## delete_object,\
       function_prefix__ ## preview_correction,\
       function_prefix__ ## correct_object  }
-void raftoral__object_service__read_object(ProtobufCService *service,
-                                           const Raftoral__ReadObjectRequest *input,
-                                           Raftoral__ReadObjectResponse_Closure closure,
-                                           void *closure_data);
-void raftoral__object_service__describe_object(ProtobufCService *service,
-                                               const Raftoral__DescribeObjectRequest *input,
-                                               Raftoral__DescribeObjectResponse_Closure closure,
-                                               void *closure_data);
-void raftoral__object_service__list_objects(ProtobufCService *service,
-                                            const Raftoral__ListObjectsRequest *input,
-                                            Raftoral__ListObjectsResponse_Closure closure,
-                                            void *closure_data);
-void raftoral__object_service__delete_object(ProtobufCService *service,
-                                             const Raftoral__DeleteObjectRequest *input,
-                                             Raftoral__DeleteObjectResponse_Closure closure,
-                                             void *closure_data);
-void raftoral__object_service__preview_correction(ProtobufCService *service,
-                                                  const Raftoral__PreviewCorrectionRequest *input,
-                                                  Raftoral__PreviewCorrectionResponse_Closure closure,
-                                                  void *closure_data);
-void raftoral__object_service__correct_object(ProtobufCService *service,
-                                              const Raftoral__CorrectObjectRequest *input,
-                                              Raftoral__CorrectObjectResponse_Closure closure,
-                                              void *closure_data);
 
 /* --- descriptors --- */
 

@@ -452,18 +452,6 @@ void raftoral__owner_service__init (Raftoral__OwnerService_Service *service,
       function_prefix__ ## open_session,\
       function_prefix__ ## exchange_runs,\
       function_prefix__ ## close_session  }
-void raftoral__owner_service__open_session(ProtobufCService *service,
-                                           const Raftoral__OpenSessionRequest *input,
-                                           Raftoral__OpenSessionResponse_Closure closure,
-                                           void *closure_data);
-void raftoral__owner_service__exchange_runs(ProtobufCService *service,
-                                            const Raftoral__ExchangeRunsRequest *input,
-                                            Raftoral__ExchangeRunsResponse_Closure closure,
-                                            void *closure_data);
-void raftoral__owner_service__close_session(ProtobufCService *service,
-                                            const Raftoral__CloseSessionRequest *input,
-                                            Raftoral__CloseSessionResponse_Closure closure,
-                                            void *closure_data);
 
 /* --- descriptors --- */
 

@@ -6416,102 +6416,6 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
       function_prefix__ ## prompt_usage,\
       function_prefix__ ## reserve_turns,\
       function_prefix__ ## sync_registry  }
-void raftoral__raft_service__send_message(ProtobufCService *service,
-                                          const Raftoral__RaftMessage *input,
-                                          Raftoral__MessageResponse_Closure closure,
-                                          void *closure_data);
-void raftoral__raft_service__discover(ProtobufCService *service,
-                                      const Raftoral__DiscoveryRequest *input,
-                                      Raftoral__DiscoveryResponse_Closure closure,
-                                      void *closure_data);
-void raftoral__raft_service__meet(ProtobufCService *service,
-                                  const Raftoral__MeetRequest *input,
-                                  Raftoral__MeetResponse_Closure closure,
-                                  void *closure_data);
-void raftoral__raft_service__stream_messages(ProtobufCService *service,
-                                             const Raftoral__RaftMessage *input,
-                                             Raftoral__MessageResponse_Closure closure,
-                                             void *closure_data);
-void raftoral__raft_service__read_image(ProtobufCService *service,
-                                        const Raftoral__ReadImageRequest *input,
-                                        Raftoral__ReadImageResponse_Closure closure,
-                                        void *closure_data);
-void raftoral__raft_service__offer_image(ProtobufCService *service,
-                                         const Raftoral__OfferImageRequest *input,
-                                         Raftoral__OfferImageResponse_Closure closure,
-                                         void *closure_data);
-void raftoral__raft_service__handshake(ProtobufCService *service,
-                                       const Raftoral__HandshakeRequest *input,
-                                       Raftoral__HandshakeResponse_Closure closure,
-                                       void *closure_data);
-void raftoral__raft_service__report_instances(ProtobufCService *service,
-                                              const Raftoral__InstanceReport *input,
-                                              Raftoral__MessageResponse_Closure closure,
-                                              void *closure_data);
-void raftoral__raft_service__forward(ProtobufCService *service,
-                                     const Raftoral__ForwardedCall *input,
-                                     Raftoral__ForwardedAnswer_Closure closure,
-                                     void *closure_data);
-void raftoral__raft_service__probe_group(ProtobufCService *service,
-                                         const Raftoral__ProbeGroupRequest *input,
-                                         Raftoral__ProbeGroupResponse_Closure closure,
-                                         void *closure_data);
-void raftoral__raft_service__get_provider_keys(ProtobufCService *service,
-                                               const Raftoral__GetProviderKeysRequest *input,
-                                               Raftoral__GetProviderKeysResponse_Closure closure,
-                                               void *closure_data);
-void raftoral__raft_service__find_task(ProtobufCService *service,
-                                       const Raftoral__FindTaskRequest *input,
-                                       Raftoral__FindTaskResponse_Closure closure,
-                                       void *closure_data);
-void raftoral__raft_service__describe_version_queues(ProtobufCService *service,
-                                                     const Raftoral__DescribeVersionQueuesRequest *input,
-                                                     Raftoral__DescribeVersionQueuesResponse_Closure closure,
-                                                     void *closure_data);
-void raftoral__raft_service__return_task(ProtobufCService *service,
-                                         const Raftoral__ReturnTaskRequest *input,
-                                         Raftoral__MessageResponse_Closure closure,
-                                         void *closure_data);
-void raftoral__raft_service__fail_refused_task(ProtobufCService *service,
-                                               const Raftoral__FailRefusedTaskRequest *input,
-                                               Raftoral__MessageResponse_Closure closure,
-                                               void *closure_data);
-void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
-                                            const Raftoral__RunNexusTaskRequest *input,
-                                            Raftoral__RunNexusTaskResponse_Closure closure,
-                                            void *closure_data);
-void raftoral__raft_service__sync_shard(ProtobufCService *service,
-                                        const Raftoral__SyncShardRequest *input,
-                                        Raftoral__SyncShardResponse_Closure closure,
-                                        void *closure_data);
-void raftoral__raft_service__fetch_settings(ProtobufCService *service,
-                                            const Raftoral__FetchSettingsRequest *input,
-                                            Raftoral__FetchSettingsResponse_Closure closure,
-                                            void *closure_data);
-void raftoral__raft_service__add_version_queue(ProtobufCService *service,
-                                               const Raftoral__AddVersionQueueRequest *input,
-                                               Raftoral__AddVersionQueueResponse_Closure closure,
-                                               void *closure_data);
-void raftoral__raft_service__complete_nexus_operation(ProtobufCService *service,
-                                                      const Raftoral__CompleteNexusOperationRequest *input,
-                                                      Raftoral__CompleteNexusOperationResponse_Closure closure,
-                                                      void *closure_data);
-void raftoral__raft_service__report_usage(ProtobufCService *service,
-                                          const Raftoral__ReportUsageRequest *input,
-                                          Raftoral__ReportUsageResponse_Closure closure,
-                                          void *closure_data);
-void raftoral__raft_service__prompt_usage(ProtobufCService *service,
-                                          const Raftoral__PromptUsageRequest *input,
-                                          Raftoral__PromptUsageResponse_Closure closure,
-                                          void *closure_data);
-void raftoral__raft_service__reserve_turns(ProtobufCService *service,
-                                           const Raftoral__ReserveTurnsRequest *input,
-                                           Raftoral__ReserveTurnsResponse_Closure closure,
-                                           void *closure_data);
-void raftoral__raft_service__sync_registry(ProtobufCService *service,
-                                           const Raftoral__SyncRegistryRequest *input,
-                                           Raftoral__SyncRegistryResponse_Closure closure,
-                                           void *closure_data);
 typedef struct Raftoral__WorkflowService_Service Raftoral__WorkflowService_Service;
 struct Raftoral__WorkflowService_Service
 {
@@ -6624,86 +6528,6 @@ void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *servic
       function_prefix__ ## set_namespace_limits,\
       function_prefix__ ## get_namespace_usage,\
       function_prefix__ ## get_worker_limits  }
-void raftoral__workflow_service__start_workflow(ProtobufCService *service,
-                                                const Raftoral__StartWorkflowRequest *input,
-                                                Raftoral__StartWorkflowResponse_Closure closure,
-                                                void *closure_data);
-void raftoral__workflow_service__get_workflow_result(ProtobufCService *service,
-                                                     const Raftoral__GetWorkflowResultRequest *input,
-                                                     Raftoral__GetWorkflowResultResponse_Closure closure,
-                                                     void *closure_data);
-void raftoral__workflow_service__describe_workflow(ProtobufCService *service,
-                                                   const Raftoral__DescribeWorkflowRequest *input,
-                                                   Raftoral__DescribeWorkflowResponse_Closure closure,
-                                                   void *closure_data);
-void raftoral__workflow_service__list_workflows(ProtobufCService *service,
-                                                const Raftoral__ListWorkflowsRequest *input,
-                                                Raftoral__ListWorkflowsResponse_Closure closure,
-                                                void *closure_data);
-void raftoral__workflow_service__terminate_workflow(ProtobufCService *service,
-                                                    const Raftoral__TerminateWorkflowRequest *input,
-                                                    Raftoral__TerminateWorkflowResponse_Closure closure,
-                                                    void *closure_data);
-void raftoral__workflow_service__signal_workflow(ProtobufCService *service,
-                                                 const Raftoral__SignalWorkflowRequest *input,
-                                                 Raftoral__SignalWorkflowResponse_Closure closure,
-                                                 void *closure_data);
-void raftoral__workflow_service__cancel_workflow(ProtobufCService *service,
-                                                 const Raftoral__CancelWorkflowRequest *input,
-                                                 Raftoral__CancelWorkflowResponse_Closure closure,
-                                                 void *closure_data);
-void raftoral__workflow_service__get_workflow_progress(ProtobufCService *service,
-                                                       const Raftoral__GetWorkflowProgressRequest *input,
-                                                       Raftoral__GetWorkflowProgressResponse_Closure closure,
-                                                       void *closure_data);
-void raftoral__workflow_service__query_workflow(ProtobufCService *service,
-                                                const Raftoral__QueryWorkflowRequest *input,
-                                                Raftoral__QueryWorkflowResponse_Closure closure,
-                                                void *closure_data);
-void raftoral__workflow_service__update_workflow(ProtobufCService *service,
-                                                 const Raftoral__UpdateWorkflowRequest *input,
-                                                 Raftoral__UpdateWorkflowResponse_Closure closure,
-                                                 void *closure_data);
-void raftoral__workflow_service__delete_workflow(ProtobufCService *service,
-                                                 const Raftoral__DeleteWorkflowRequest *input,
-                                                 Raftoral__DeleteWorkflowResponse_Closure closure,
-                                                 void *closure_data);
-void raftoral__workflow_service__set_limit(ProtobufCService *service,
-                                           const Raftoral__SetLimitRequest *input,
-                                           Raftoral__SetLimitResponse_Closure closure,
-                                           void *closure_data);
-void raftoral__workflow_service__create_limit(ProtobufCService *service,
-                                              const Raftoral__CreateLimitRequest *input,
-                                              Raftoral__CreateLimitResponse_Closure closure,
-                                              void *closure_data);
-void raftoral__workflow_service__create_rate(ProtobufCService *service,
-                                             const Raftoral__CreateRateRequest *input,
-                                             Raftoral__CreateRateResponse_Closure closure,
-                                             void *closure_data);
-void raftoral__workflow_service__declare(ProtobufCService *service,
-                                         const Raftoral__DeclareRequest *input,
-                                         Raftoral__DeclareResponse_Closure closure,
-                                         void *closure_data);
-void raftoral__workflow_service__lift_override(ProtobufCService *service,
-                                               const Raftoral__LiftOverrideRequest *input,
-                                               Raftoral__LiftOverrideResponse_Closure closure,
-                                               void *closure_data);
-void raftoral__workflow_service__list_limits(ProtobufCService *service,
-                                             const Raftoral__ListLimitsRequest *input,
-                                             Raftoral__ListLimitsResponse_Closure closure,
-                                             void *closure_data);
-void raftoral__workflow_service__set_namespace_limits(ProtobufCService *service,
-                                                      const Raftoral__SetNamespaceLimitsRequest *input,
-                                                      Raftoral__SetNamespaceLimitsResponse_Closure closure,
-                                                      void *closure_data);
-void raftoral__workflow_service__get_namespace_usage(ProtobufCService *service,
-                                                     const Raftoral__GetNamespaceUsageRequest *input,
-                                                     Raftoral__GetNamespaceUsageResponse_Closure closure,
-                                                     void *closure_data);
-void raftoral__workflow_service__get_worker_limits(ProtobufCService *service,
-                                                   const Raftoral__GetWorkerLimitsRequest *input,
-                                                   Raftoral__GetWorkerLimitsResponse_Closure closure,
-                                                   void *closure_data);
 typedef struct Raftoral__VariableService_Service Raftoral__VariableService_Service;
 struct Raftoral__VariableService_Service
 {
@@ -6736,22 +6560,6 @@ void raftoral__variable_service__init (Raftoral__VariableService_Service *servic
       function_prefix__ ## get,\
       function_prefix__ ## compare_and_swap,\
       function_prefix__ ## delete  }
-void raftoral__variable_service__put(ProtobufCService *service,
-                                     const Raftoral__PutRequest *input,
-                                     Raftoral__PutResponse_Closure closure,
-                                     void *closure_data);
-void raftoral__variable_service__get(ProtobufCService *service,
-                                     const Raftoral__GetRequest *input,
-                                     Raftoral__GetResponse_Closure closure,
-                                     void *closure_data);
-void raftoral__variable_service__compare_and_swap(ProtobufCService *service,
-                                                  const Raftoral__CompareAndSwapRequest *input,
-                                                  Raftoral__CompareAndSwapResponse_Closure closure,
-                                                  void *closure_data);
-void raftoral__variable_service__delete(ProtobufCService *service,
-                                        const Raftoral__DeleteRequest *input,
-                                        Raftoral__DeleteResponse_Closure closure,
-                                        void *closure_data);
 typedef struct Raftoral__ClusterService_Service Raftoral__ClusterService_Service;
 struct Raftoral__ClusterService_Service
 {
@@ -6834,62 +6642,6 @@ void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
       function_prefix__ ## get_checksums,\
       function_prefix__ ## stop_cluster,\
       function_prefix__ ## demand_image  }
-void raftoral__cluster_service__join(ProtobufCService *service,
-                                     const Raftoral__JoinRequest *input,
-                                     Raftoral__JoinResponse_Closure closure,
-                                     void *closure_data);
-void raftoral__cluster_service__status(ProtobufCService *service,
-                                       const Raftoral__ClusterStatusRequest *input,
-                                       Raftoral__ClusterStatusResponse_Closure closure,
-                                       void *closure_data);
-void raftoral__cluster_service__remove(ProtobufCService *service,
-                                       const Raftoral__RemoveRequest *input,
-                                       Raftoral__RemoveResponse_Closure closure,
-                                       void *closure_data);
-void raftoral__cluster_service__transfer_leader(ProtobufCService *service,
-                                                const Raftoral__TransferLeaderRequest *input,
-                                                Raftoral__TransferLeaderResponse_Closure closure,
-                                                void *closure_data);
-void raftoral__cluster_service__read_membership(ProtobufCService *service,
-                                                const Raftoral__ReadMembershipRequest *input,
-                                                Raftoral__ReadMembershipResponse_Closure closure,
-                                                void *closure_data);
-void raftoral__cluster_service__plan_backup(ProtobufCService *service,
-                                            const Raftoral__PlanBackupRequest *input,
-                                            Raftoral__PlanBackupResponse_Closure closure,
-                                            void *closure_data);
-void raftoral__cluster_service__begin_backup(ProtobufCService *service,
-                                             const Raftoral__BeginBackupRequest *input,
-                                             Raftoral__BeginBackupResponse_Closure closure,
-                                             void *closure_data);
-void raftoral__cluster_service__get_backup_progress(ProtobufCService *service,
-                                                    const Raftoral__GetBackupProgressRequest *input,
-                                                    Raftoral__GetBackupProgressResponse_Closure closure,
-                                                    void *closure_data);
-void raftoral__cluster_service__read_backup(ProtobufCService *service,
-                                            const Raftoral__ReadBackupRequest *input,
-                                            Raftoral__ReadBackupResponse_Closure closure,
-                                            void *closure_data);
-void raftoral__cluster_service__end_backup(ProtobufCService *service,
-                                           const Raftoral__EndBackupRequest *input,
-                                           Raftoral__EndBackupResponse_Closure closure,
-                                           void *closure_data);
-void raftoral__cluster_service__begin_verify(ProtobufCService *service,
-                                             const Raftoral__BeginVerifyRequest *input,
-                                             Raftoral__BeginVerifyResponse_Closure closure,
-                                             void *closure_data);
-void raftoral__cluster_service__get_checksums(ProtobufCService *service,
-                                              const Raftoral__GetChecksumsRequest *input,
-                                              Raftoral__GetChecksumsResponse_Closure closure,
-                                              void *closure_data);
-void raftoral__cluster_service__stop_cluster(ProtobufCService *service,
-                                             const Raftoral__StopClusterRequest *input,
-                                             Raftoral__StopClusterResponse_Closure closure,
-                                             void *closure_data);
-void raftoral__cluster_service__demand_image(ProtobufCService *service,
-                                             const Raftoral__DemandImageRequest *input,
-                                             Raftoral__DemandImageResponse_Closure closure,
-                                             void *closure_data);
 
 /* --- descriptors --- */
 

@@ -270,10 +270,6 @@ void grpc__reflection__v1__server_reflection__init (Grpc__Reflection__V1__Server
 #define GRPC__REFLECTION__V1__SERVER_REFLECTION__INIT(function_prefix__) \
     { GRPC__REFLECTION__V1__SERVER_REFLECTION__BASE_INIT,\
       function_prefix__ ## server_reflection_info  }
-void grpc__reflection__v1__server_reflection__server_reflection_info(ProtobufCService *service,
-                                                                     const Grpc__Reflection__V1__ServerReflectionRequest *input,
-                                                                     Grpc__Reflection__V1__ServerReflectionResponse_Closure closure,
-                                                                     void *closure_data);
 
 /* --- descriptors --- */
 

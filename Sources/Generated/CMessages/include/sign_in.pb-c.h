@@ -317,22 +317,6 @@ void raftoral__sign_in_service__init (Raftoral__SignInService_Service *service,
       function_prefix__ ## begin_sign_in,\
       function_prefix__ ## finish_sign_in,\
       function_prefix__ ## sign_out  }
-void raftoral__sign_in_service__get_sign_in(ProtobufCService *service,
-                                            const Raftoral__GetSignInRequest *input,
-                                            Raftoral__GetSignInResponse_Closure closure,
-                                            void *closure_data);
-void raftoral__sign_in_service__begin_sign_in(ProtobufCService *service,
-                                              const Raftoral__BeginSignInRequest *input,
-                                              Raftoral__BeginSignInResponse_Closure closure,
-                                              void *closure_data);
-void raftoral__sign_in_service__finish_sign_in(ProtobufCService *service,
-                                               const Raftoral__FinishSignInRequest *input,
-                                               Raftoral__FinishSignInResponse_Closure closure,
-                                               void *closure_data);
-void raftoral__sign_in_service__sign_out(ProtobufCService *service,
-                                         const Raftoral__SignOutRequest *input,
-                                         Raftoral__SignOutResponse_Closure closure,
-                                         void *closure_data);
 
 /* --- descriptors --- */
 

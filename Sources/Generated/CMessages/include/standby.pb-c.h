@@ -214,14 +214,6 @@ void raftoral__standby_service__init (Raftoral__StandbyService_Service *service,
     { RAFTORAL__STANDBY_SERVICE__BASE_INIT,\
       function_prefix__ ## describe_standby,\
       function_prefix__ ## detach_standby  }
-void raftoral__standby_service__describe_standby(ProtobufCService *service,
-                                                 const Raftoral__DescribeStandbyRequest *input,
-                                                 Raftoral__DescribeStandbyResponse_Closure closure,
-                                                 void *closure_data);
-void raftoral__standby_service__detach_standby(ProtobufCService *service,
-                                               const Raftoral__DetachStandbyRequest *input,
-                                               Raftoral__DescribeStandbyResponse_Closure closure,
-                                               void *closure_data);
 
 /* --- descriptors --- */
 

@@ -440,22 +440,6 @@ void raftoral__step_service__init (Raftoral__StepService_Service *service,
       function_prefix__ ## answer_step,\
       function_prefix__ ## start_batch_answer,\
       function_prefix__ ## finish_step  }
-void raftoral__step_service__get_paused_steps(ProtobufCService *service,
-                                              const Raftoral__GetPausedStepsRequest *input,
-                                              Raftoral__GetPausedStepsResponse_Closure closure,
-                                              void *closure_data);
-void raftoral__step_service__answer_step(ProtobufCService *service,
-                                         const Raftoral__AnswerStepRequest *input,
-                                         Raftoral__AnswerStepResponse_Closure closure,
-                                         void *closure_data);
-void raftoral__step_service__start_batch_answer(ProtobufCService *service,
-                                                const Raftoral__StartBatchAnswerRequest *input,
-                                                Raftoral__StartBatchAnswerResponse_Closure closure,
-                                                void *closure_data);
-void raftoral__step_service__finish_step(ProtobufCService *service,
-                                         const Raftoral__FinishStepRequest *input,
-                                         Raftoral__FinishStepResponse_Closure closure,
-                                         void *closure_data);
 
 /* --- descriptors --- */
 

@@ -312,10 +312,6 @@ void raftoral__timeline_service__init (Raftoral__TimelineService_Service *servic
 #define RAFTORAL__TIMELINE_SERVICE__INIT(function_prefix__) \
     { RAFTORAL__TIMELINE_SERVICE__BASE_INIT,\
       function_prefix__ ## get_timeline  }
-void raftoral__timeline_service__get_timeline(ProtobufCService *service,
-                                              const Raftoral__GetTimelineRequest *input,
-                                              Raftoral__GetTimelineResponse_Closure closure,
-                                              void *closure_data);
 
 /* --- descriptors --- */
 

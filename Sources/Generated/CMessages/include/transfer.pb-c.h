@@ -1270,58 +1270,6 @@ void raftoral__import_service__init (Raftoral__ImportService_Service *service,
       function_prefix__ ## check_schedule,\
       function_prefix__ ## import_schedule,\
       function_prefix__ ## import_version_queue  }
-void raftoral__import_service__check_runs(ProtobufCService *service,
-                                          const Raftoral__CheckRunsRequest *input,
-                                          Raftoral__ImportRunsResponse_Closure closure,
-                                          void *closure_data);
-void raftoral__import_service__begin_import(ProtobufCService *service,
-                                            const Raftoral__BeginImportRequest *input,
-                                            Raftoral__ImportRecord_Closure closure,
-                                            void *closure_data);
-void raftoral__import_service__get_import(ProtobufCService *service,
-                                          const Raftoral__GetImportRequest *input,
-                                          Raftoral__ImportRecord_Closure closure,
-                                          void *closure_data);
-void raftoral__import_service__update_import(ProtobufCService *service,
-                                             const Raftoral__UpdateImportRequest *input,
-                                             Raftoral__ImportRecord_Closure closure,
-                                             void *closure_data);
-void raftoral__import_service__set_gate(ProtobufCService *service,
-                                        const Raftoral__SetGateRequest *input,
-                                        Raftoral__ImportRecord_Closure closure,
-                                        void *closure_data);
-void raftoral__import_service__import_runs(ProtobufCService *service,
-                                           const Raftoral__ImportRunsRequest *input,
-                                           Raftoral__ImportRunsResponse_Closure closure,
-                                           void *closure_data);
-void raftoral__import_service__mark_runs(ProtobufCService *service,
-                                         const Raftoral__MarkRunsRequest *input,
-                                         Raftoral__ImportRunsResponse_Closure closure,
-                                         void *closure_data);
-void raftoral__import_service__list_held_runs(ProtobufCService *service,
-                                              const Raftoral__ListHeldRunsRequest *input,
-                                              Raftoral__ListHeldRunsResponse_Closure closure,
-                                              void *closure_data);
-void raftoral__import_service__resolve_held_runs(ProtobufCService *service,
-                                                 const Raftoral__ResolveHeldRunsRequest *input,
-                                                 Raftoral__ImportRunsResponse_Closure closure,
-                                                 void *closure_data);
-void raftoral__import_service__upload_run(ProtobufCService *service,
-                                          const Raftoral__UploadRunRequest *input,
-                                          Raftoral__UploadRunResponse_Closure closure,
-                                          void *closure_data);
-void raftoral__import_service__check_schedule(ProtobufCService *service,
-                                              const Raftoral__CheckScheduleRequest *input,
-                                              Raftoral__CheckScheduleResponse_Closure closure,
-                                              void *closure_data);
-void raftoral__import_service__import_schedule(ProtobufCService *service,
-                                               const Raftoral__ImportScheduleRequest *input,
-                                               Raftoral__ImportSettingResponse_Closure closure,
-                                               void *closure_data);
-void raftoral__import_service__import_version_queue(ProtobufCService *service,
-                                                    const Raftoral__ImportVersionQueueRequest *input,
-                                                    Raftoral__ImportSettingResponse_Closure closure,
-                                                    void *closure_data);
 
 /* --- descriptors --- */
 

@@ -643,46 +643,6 @@ void temporal__api__operatorservice__v1__operator_service__init (Temporal__Api__
       function_prefix__ ## create_nexus_endpoint,\
       function_prefix__ ## update_nexus_endpoint,\
       function_prefix__ ## delete_nexus_endpoint  }
-void temporal__api__operatorservice__v1__operator_service__list_clusters(ProtobufCService *service,
-                                                                         const Temporal__Api__Operatorservice__V1__ListClustersRequest *input,
-                                                                         Temporal__Api__Operatorservice__V1__ListClustersResponse_Closure closure,
-                                                                         void *closure_data);
-void temporal__api__operatorservice__v1__operator_service__delete_namespace(ProtobufCService *service,
-                                                                            const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *input,
-                                                                            Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse_Closure closure,
-                                                                            void *closure_data);
-void temporal__api__operatorservice__v1__operator_service__add_search_attributes(ProtobufCService *service,
-                                                                                 const Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest *input,
-                                                                                 Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse_Closure closure,
-                                                                                 void *closure_data);
-void temporal__api__operatorservice__v1__operator_service__remove_search_attributes(ProtobufCService *service,
-                                                                                    const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest *input,
-                                                                                    Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse_Closure closure,
-                                                                                    void *closure_data);
-void temporal__api__operatorservice__v1__operator_service__list_search_attributes(ProtobufCService *service,
-                                                                                  const Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *input,
-                                                                                  Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse_Closure closure,
-                                                                                  void *closure_data);
-void temporal__api__operatorservice__v1__operator_service__get_nexus_endpoint(ProtobufCService *service,
-                                                                              const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *input,
-                                                                              Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse_Closure closure,
-                                                                              void *closure_data);
-void temporal__api__operatorservice__v1__operator_service__list_nexus_endpoints(ProtobufCService *service,
-                                                                                const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *input,
-                                                                                Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse_Closure closure,
-                                                                                void *closure_data);
-void temporal__api__operatorservice__v1__operator_service__create_nexus_endpoint(ProtobufCService *service,
-                                                                                 const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *input,
-                                                                                 Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse_Closure closure,
-                                                                                 void *closure_data);
-void temporal__api__operatorservice__v1__operator_service__update_nexus_endpoint(ProtobufCService *service,
-                                                                                 const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *input,
-                                                                                 Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse_Closure closure,
-                                                                                 void *closure_data);
-void temporal__api__operatorservice__v1__operator_service__delete_nexus_endpoint(ProtobufCService *service,
-                                                                                 const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *input,
-                                                                                 Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse_Closure closure,
-                                                                                 void *closure_data);
 
 /* --- descriptors --- */
 

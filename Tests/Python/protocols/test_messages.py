@@ -14,7 +14,7 @@ from grpc_tools import protoc
 
 
 def everything():
-    proto = Path(__file__).resolve().parents[2] / "Messages/proto"
+    proto = Path(__file__).resolve().parents[2] / "Swift/Messages/proto"
     with tempfile.NamedTemporaryFile() as out:
         arguments = ["protoc", f"-I{proto}", "--include_imports", f"--descriptor_set_out={out.name}"]
         assert protoc.main([*arguments, str(proto / "everything.proto")]) == 0

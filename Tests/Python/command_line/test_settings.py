@@ -143,6 +143,8 @@ def test_variables_of_scripts_and_kubernetes_are_no_settings(processes, monkeypa
         "RAFTORAL_METRICS_PORT": "tcp://127.0.0.1:1", "RAFTORAL_SERVICE_HOST": "127.0.0.1", "RAFTORAL_VERSION": "0.3.0",
     }
     assert {"RAFTORAL_CLUSTER", "RAFTORAL_VARIANTS"} < others.keys()
+    # This one is a setting, which cluster.sh gives to the worker of its example.
+    del others["RAFTORAL_ADDRESS"]
     address = f"127.0.0.1:{free_port()}"
     node = launch(processes, monkeypatch, "dev", RAFTORAL_DEV_ADDRESS=address, **others)
     code, _, err = run("workflow", "start", "--type", "fibonacci", "--input", '{"n":1}', "-a", address, **others)

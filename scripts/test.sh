@@ -75,7 +75,7 @@ build() {
 build_tests() { nice -n 19 scripts/swift-build.sh "$build" --build-tests -j "$cores"; }
 
 test_program=$bin/raftoralPackageTests.xctest
-run_classes=(python3 -B scripts/testing/xctest.py "$test_program" "$part_logs/xctest" --jobs "${TEST_JOBS:-$cores}")
+run_classes=(python3 -B scripts/testing/xctest.py "$test_program" "$part_logs/xctest")
 
 xctest() {
     local code=0 module
@@ -85,14 +85,16 @@ xctest() {
         [ -d "$bin/${module}Tests.build" ] ||
             { echo "test: Tests/Swift/${module}Tests was not built: add it to Package.swift" >&2; code=1; }
     done
-    "${run_classes[@]}" --filter "$classes(?!SimulatorTests\\.)" | tee "$part_logs/xctest.log" || code=1
+    # These classes wait for half of their time.
+    "${run_classes[@]}" --jobs "${TEST_JOBS:-$((2 * cores))}" --filter "$classes(?!SimulatorTests\\.)" | tee "$part_logs/xctest.log" || code=1
     [ "$tier" = rest ] || "$test_program" --testing-library swift-testing || code=1
     return "$code"
 }
 
 # These classes have virtual clocks, so they can wait for a core.
 simulated_xctest() {
-    build_tests && nice -n 19 "${run_classes[@]}" --filter "${classes}SimulatorTests\\." --simulator-allocator "$allocator"
+    build_tests && nice -n 19 "${run_classes[@]}" --jobs "${TEST_JOBS:-$cores}" --filter "${classes}SimulatorTests\\." \
+        --simulator-allocator "$allocator"
 }
 
 conformance() { scripts/testing/conformance.sh "$bin/raft-conformance"; }

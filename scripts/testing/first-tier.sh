@@ -2,7 +2,8 @@
 # The tests of `make test`, which a newcomer waits for on an unoptimized build. `make test-all` adds all others.
 
 # All XCTest classes belong to it, except these slow ones and those of the simulator.
-slow_classes=(GeneratedWorkflowTests LogCrashTests MachineStreamTests MessagesHostileBytesTests ReleasedLogTests)
+slow_classes=(CacheTests GeneratedWorkflowTests LogCrashTests MachineStreamTests MembershipPlanTests MessagesHostileBytesTests
+    QueueOrderTests ReleasedLogTests)
 first_simulator_classes=(ExerciseTests GroupBackupTests HandOverTests LaggingCatalogTests)
 
 # Files of Tests/Python.

@@ -41,7 +41,7 @@ case ${1:-} in
     peers) ## each product with its own SDKs: Restate, DBOS, Temporal on PostgreSQL; ROWS="go python failover"
         install_peers
         measure throughput.compare "${rows[@]}" ;;
-    features) ## each feature through each interface, beside DBOS; ROWS="ten map", SDK=0.6.0, FORMER=PROGRAM, FLAGS="--interfaces python dbos"
+    features) ## each feature through each interface, beside DBOS; ROWS="ten map", SDK=0.7.0, FORMER=PROGRAM, FLAGS="--interfaces python dbos"
         install_peers
         [[ ${FLAGS:-} == *--interfaces* && $FLAGS != *swift* ]] || make build PRODUCT=function-steps
         scripts/packaging/build-typescript.sh

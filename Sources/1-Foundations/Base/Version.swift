@@ -3,7 +3,7 @@ public enum Version {
 
     /// Rises by one with each kind of command, message or record that older programs cannot read. What came with a level
     /// is used only once every member of the cluster has announced that level.
-    public static let protocolLevel: UInt32 = 11
+    public static let protocolLevel: UInt32 = 12
 
     /// The *floor*: the lowest level at which this program serves. Below it, a node applies its log, serves the membership and
     /// backups, and raises the level once all members know it.
@@ -23,4 +23,7 @@ public enum Version {
 
     /// Adds ends that compensate, and ids that stand for one request.
     package static let contractLevel: UInt32 = 11
+
+    /// Adds the stored attempts of Swift steps, and children that join the run of their id.
+    package static let attemptsLevel: UInt32 = 12
 }

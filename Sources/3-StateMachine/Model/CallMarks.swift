@@ -66,10 +66,15 @@ package struct OpenStep: Equatable, Sendable {
     /// The entry by which the cluster has learned of it.
     package let index: LogIndex
     package var announcement: UInt32 = 0
-    /// The attempt that may have begun; 0: none.
+    /// The last attempt that may have begun; 0: none.
     package var attempt: UInt32 = 0
     /// Its last request to a step queue.
     package var slot: StepSlot?
+    /// Its last failed attempt since its last pause. Only a run that stores its attempts has one.
+    package var failure: AttemptFailure?
+
+    /// The cluster keeps the time until the next attempt.
+    package var isDelayed: Bool { failure?.delayMilliseconds ?? 0 > 0 }
 
     package init(name: String, call: CallMarks, index: LogIndex) {
         self.name = name

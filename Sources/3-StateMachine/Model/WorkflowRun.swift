@@ -159,6 +159,8 @@ public final class WorkflowRun {
     package var namesCalls = false
     /// False for a run that began below protocol level 11. The runtime asks `RunFormat` instead.
     package var followsContract = false
+    /// False for a run that began below protocol level 12, or that a worker of such a level has had.
+    package var storesAttempts = false
     /// No owner up to this one has executed the run.
     package var unexecutedEpoch: Epoch = 0
     /// Its state changes only before the run is due, or with a new epoch. Its salt changes with the first call that the run records.

@@ -140,6 +140,7 @@ extension WorkflowRun {
         copy.hasUniqueKeys = hasUniqueKeys
         copy.namesCalls = namesCalls
         copy.followsContract = followsContract
+        copy.storesAttempts = storesAttempts
         copy.keyOrigins = keyOrigins
         copy.objects = objects
         copy.cancelIndex = cancelIndex

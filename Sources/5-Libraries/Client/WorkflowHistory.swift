@@ -64,6 +64,7 @@ public struct WorkflowHistory: Sendable {
         run.uuid = description.summary.runUUID
         run.namesCalls = description.namesCalls
         run.followsContract = description.followsContract
+        run.storesAttempts = description.storesAttempts
         run.objects = description.objects ?? RunObjects()
         run.cancelIndex = description.cancelLogIndex
         run.cancelReason = description.cancelReason
@@ -136,6 +137,7 @@ private struct Recorded: Decodable {
     var cancelReason: String?
     var namesCalls: Bool?
     var followsContract: Bool?
+    var storesAttempts: Bool?
     var objects: Data?
     var openSteps: [Checkpoint]?
     var isRepaired: Bool?
@@ -154,7 +156,8 @@ private struct Recorded: Decodable {
                 cancelLogIndex: LogIndex(cancelLogIndex ?? 0), cancelReason: cancelReason ?? "",
                 namesCalls: namesCalls ?? false, openSteps: openSteps?.map(\.summary) ?? [],
                 isRepaired: isRepaired ?? false, followsContract: followsContract ?? false,
-                objects: try objects.map { try RunObjects(decoding: Array($0)) })
+                objects: try objects.map { try RunObjects(decoding: Array($0)) },
+                storesAttempts: storesAttempts ?? false)
         }
     }
 }

@@ -1969,6 +1969,22 @@ Raftoral__Engine__OpenSwiftStep *
      protobuf_c_message_unpack (&raftoral__engine__open_swift_step__descriptor,
                                 allocator, len, data);
 }
+void   raftoral__engine__failed_swift_attempt__init
+                     (Raftoral__Engine__FailedSwiftAttempt         *message)
+{
+  static const Raftoral__Engine__FailedSwiftAttempt init_value = RAFTORAL__ENGINE__FAILED_SWIFT_ATTEMPT__INIT;
+  *message = init_value;
+}
+Raftoral__Engine__FailedSwiftAttempt *
+       raftoral__engine__failed_swift_attempt__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__FailedSwiftAttempt *)
+     protobuf_c_message_unpack (&raftoral__engine__failed_swift_attempt__descriptor,
+                                allocator, len, data);
+}
 void   raftoral__engine__step_slot_request__init
                      (Raftoral__Engine__StepSlotRequest         *message)
 {
@@ -5641,7 +5657,7 @@ const ProtobufCMessageDescriptor raftoral__engine__forget_worker__descriptor =
   (ProtobufCMessageInit) raftoral__engine__forget_worker__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__move_run__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__move_run__field_descriptors[6] =
 {
   {
     "run",
@@ -5703,9 +5719,22 @@ static const ProtobufCFieldDescriptor raftoral__engine__move_run__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_of_level_11",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MoveRun, is_of_level_11),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__move_run__field_indices_by_name[] = {
   1,   /* field[1] = epoch */
+  5,   /* field[5] = is_of_level_11 */
   4,   /* field[4] = is_unexecuted */
   2,   /* field[2] = owner */
   3,   /* field[3] = parked_event_count */
@@ -5714,7 +5743,7 @@ static const unsigned raftoral__engine__move_run__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__engine__move_run__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__move_run__descriptor =
 {
@@ -5724,7 +5753,7 @@ const ProtobufCMessageDescriptor raftoral__engine__move_run__descriptor =
   "Raftoral__Engine__MoveRun",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MoveRun),
-  5,
+  6,
   raftoral__engine__move_run__field_descriptors,
   raftoral__engine__move_run__field_indices_by_name,
   1,  raftoral__engine__move_run__number_ranges,
@@ -15348,7 +15377,7 @@ const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor 
   (ProtobufCMessageInit) raftoral__engine__attached_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[21] =
+static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[22] =
 {
   {
     "version",
@@ -15602,6 +15631,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "stores_attempts",
+    1200,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FunctionState, stores_attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__function_state__field_indices_by_name[] = {
   17,   /* field[17] = call_salt */
@@ -15621,12 +15662,13 @@ static const unsigned raftoral__engine__function_state__field_indices_by_name[] 
   14,   /* field[14] = resumed_epoch */
   18,   /* field[18] = salted_keys */
   4,   /* field[4] = stalled */
+  21,   /* field[21] = stores_attempts */
   6,   /* field[6] = timeout_reason */
   5,   /* field[5] = trace */
   13,   /* field[13] = unexecuted_epoch */
   0,   /* field[0] = version */
 };
-static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[7 + 1] =
+static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[8 + 1] =
 {
   { 1, 0 },
   { 130, 8 },
@@ -15635,7 +15677,8 @@ static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[7
   { 800, 16 },
   { 830, 17 },
   { 900, 19 },
-  { 0, 21 }
+  { 1200, 21 },
+  { 0, 22 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
 {
@@ -15645,14 +15688,14 @@ const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
   "Raftoral__Engine__FunctionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__FunctionState),
-  21,
+  22,
   raftoral__engine__function_state__field_descriptors,
   raftoral__engine__function_state__field_indices_by_name,
-  7,  raftoral__engine__function_state__number_ranges,
+  8,  raftoral__engine__function_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__function_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__open_swift_step__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__open_swift_step__field_descriptors[9] =
 {
   {
     "position",
@@ -15750,10 +15793,23 @@ static const ProtobufCFieldDescriptor raftoral__engine__open_swift_step__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "failure",
+    1200,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__OpenSwiftStep, failure),
+    &raftoral__engine__failed_swift_attempt__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__open_swift_step__field_indices_by_name[] = {
   4,   /* field[4] = announcement */
   5,   /* field[5] = attempt */
+  8,   /* field[8] = failure */
   2,   /* field[2] = id */
   3,   /* field[3] = marks */
   1,   /* field[1] = name */
@@ -15761,11 +15817,12 @@ static const unsigned raftoral__engine__open_swift_step__field_indices_by_name[]
   7,   /* field[7] = request */
   6,   /* field[6] = started_index */
 };
-static const ProtobufCIntRange raftoral__engine__open_swift_step__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__open_swift_step__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 860, 7 },
-  { 0, 8 }
+  { 1200, 8 },
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__open_swift_step__descriptor =
 {
@@ -15775,11 +15832,114 @@ const ProtobufCMessageDescriptor raftoral__engine__open_swift_step__descriptor =
   "Raftoral__Engine__OpenSwiftStep",
   "raftoral.engine",
   sizeof(Raftoral__Engine__OpenSwiftStep),
-  8,
+  9,
   raftoral__engine__open_swift_step__field_descriptors,
   raftoral__engine__open_swift_step__field_indices_by_name,
-  2,  raftoral__engine__open_swift_step__number_ranges,
+  3,  raftoral__engine__open_swift_step__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__open_swift_step__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__failed_swift_attempt__field_descriptors[6] =
+{
+  {
+    "attempt",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FailedSwiftAttempt, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "message",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FailedSwiftAttempt, message),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "error_type",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FailedSwiftAttempt, error_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "due_milliseconds",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FailedSwiftAttempt, due_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "remaining_milliseconds",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FailedSwiftAttempt, remaining_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "since_milliseconds",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FailedSwiftAttempt, since_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__failed_swift_attempt__field_indices_by_name[] = {
+  0,   /* field[0] = attempt */
+  3,   /* field[3] = due_milliseconds */
+  2,   /* field[2] = error_type */
+  1,   /* field[1] = message */
+  4,   /* field[4] = remaining_milliseconds */
+  5,   /* field[5] = since_milliseconds */
+};
+static const ProtobufCIntRange raftoral__engine__failed_swift_attempt__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__failed_swift_attempt__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.FailedSwiftAttempt",
+  "FailedSwiftAttempt",
+  "Raftoral__Engine__FailedSwiftAttempt",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__FailedSwiftAttempt),
+  6,
+  raftoral__engine__failed_swift_attempt__field_descriptors,
+  raftoral__engine__failed_swift_attempt__field_indices_by_name,
+  1,  raftoral__engine__failed_swift_attempt__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__failed_swift_attempt__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__step_slot_request__field_descriptors[8] =

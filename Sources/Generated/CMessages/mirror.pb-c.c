@@ -377,7 +377,7 @@ const ProtobufCMessageDescriptor raftoral__run_delta__descriptor =
   (ProtobufCMessageInit) raftoral__run_delta__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__run_beginning__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raftoral__run_beginning__field_descriptors[15] =
 {
   {
     "workflow_id",
@@ -547,6 +547,18 @@ static const ProtobufCFieldDescriptor raftoral__run_beginning__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "stores_attempts",
+    1200,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunBeginning, stores_attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__run_beginning__field_indices_by_name[] = {
   11,   /* field[11] = follows_contract */
@@ -557,6 +569,7 @@ static const unsigned raftoral__run_beginning__field_indices_by_name[] = {
   13,   /* field[13] = objects */
   4,   /* field[4] = request_id */
   7,   /* field[7] = started_milliseconds */
+  14,   /* field[14] = stores_attempts */
   5,   /* field[5] = traceparent */
   6,   /* field[6] = tracestate */
   8,   /* field[8] = uuid */
@@ -564,11 +577,12 @@ static const unsigned raftoral__run_beginning__field_indices_by_name[] = {
   0,   /* field[0] = workflow_id */
   1,   /* field[1] = workflow_type */
 };
-static const ProtobufCIntRange raftoral__run_beginning__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__run_beginning__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 830, 13 },
-  { 0, 14 }
+  { 1200, 14 },
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raftoral__run_beginning__descriptor =
 {
@@ -578,10 +592,10 @@ const ProtobufCMessageDescriptor raftoral__run_beginning__descriptor =
   "Raftoral__RunBeginning",
   "raftoral",
   sizeof(Raftoral__RunBeginning),
-  14,
+  15,
   raftoral__run_beginning__field_descriptors,
   raftoral__run_beginning__field_indices_by_name,
-  2,  raftoral__run_beginning__number_ranges,
+  3,  raftoral__run_beginning__number_ranges,
   (ProtobufCMessageInit) raftoral__run_beginning__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1424,7 +1438,7 @@ const ProtobufCMessageDescriptor raftoral__mirrored_pause__descriptor =
   (ProtobufCMessageInit) raftoral__mirrored_pause__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__mirrored_step__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__mirrored_step__field_descriptors[8] =
 {
   {
     "position",
@@ -1510,11 +1524,24 @@ static const ProtobufCFieldDescriptor raftoral__mirrored_step__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "failure",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MirroredStep, failure),
+    &raftoral__attempt_failure__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__mirrored_step__field_indices_by_name[] = {
   4,   /* field[4] = announcement */
   5,   /* field[5] = attempt */
   2,   /* field[2] = call */
+  7,   /* field[7] = failure */
   3,   /* field[3] = index */
   1,   /* field[1] = name */
   0,   /* field[0] = position */
@@ -1523,7 +1550,7 @@ static const unsigned raftoral__mirrored_step__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__mirrored_step__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__mirrored_step__descriptor =
 {
@@ -1533,7 +1560,7 @@ const ProtobufCMessageDescriptor raftoral__mirrored_step__descriptor =
   "Raftoral__MirroredStep",
   "raftoral",
   sizeof(Raftoral__MirroredStep),
-  7,
+  8,
   raftoral__mirrored_step__field_descriptors,
   raftoral__mirrored_step__field_indices_by_name,
   1,  raftoral__mirrored_step__number_ranges,

@@ -285,7 +285,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_code__descriptor =
   (ProtobufCMessageInit) raftoral__workflow_code__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__open_session_request__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__open_session_request__field_descriptors[12] =
 {
   {
     "namespace",
@@ -419,6 +419,18 @@ static const ProtobufCFieldDescriptor raftoral__open_session_request__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "protocol_level",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__OpenSessionRequest, protocol_level),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__open_session_request__field_indices_by_name[] = {
   5,   /* field[5] = byte_count_max */
@@ -429,6 +441,7 @@ static const unsigned raftoral__open_session_request__field_indices_by_name[] = 
   3,   /* field[3] = lease_milliseconds */
   0,   /* field[0] = namespace */
   9,   /* field[9] = process_id */
+  11,   /* field[11] = protocol_level */
   4,   /* field[4] = run_count_max */
   10,   /* field[10] = sdk */
   2,   /* field[2] = workflows */
@@ -436,7 +449,7 @@ static const unsigned raftoral__open_session_request__field_indices_by_name[] = 
 static const ProtobufCIntRange raftoral__open_session_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__open_session_request__descriptor =
 {
@@ -446,7 +459,7 @@ const ProtobufCMessageDescriptor raftoral__open_session_request__descriptor =
   "Raftoral__OpenSessionRequest",
   "raftoral",
   sizeof(Raftoral__OpenSessionRequest),
-  11,
+  12,
   raftoral__open_session_request__field_descriptors,
   raftoral__open_session_request__field_indices_by_name,
   1,  raftoral__open_session_request__number_ranges,

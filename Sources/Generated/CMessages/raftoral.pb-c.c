@@ -1043,6 +1043,38 @@ Raftoral__WorkflowCheckpoint *
      protobuf_c_message_unpack (&raftoral__workflow_checkpoint__descriptor,
                                 allocator, len, data);
 }
+void   raftoral__attempt_failure__init
+                     (Raftoral__AttemptFailure         *message)
+{
+  static const Raftoral__AttemptFailure init_value = RAFTORAL__ATTEMPT_FAILURE__INIT;
+  *message = init_value;
+}
+Raftoral__AttemptFailure *
+       raftoral__attempt_failure__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__AttemptFailure *)
+     protobuf_c_message_unpack (&raftoral__attempt_failure__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__next_step__init
+                     (Raftoral__NextStep         *message)
+{
+  static const Raftoral__NextStep init_value = RAFTORAL__NEXT_STEP__INIT;
+  *message = init_value;
+}
+Raftoral__NextStep *
+       raftoral__next_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__NextStep *)
+     protobuf_c_message_unpack (&raftoral__next_step__descriptor,
+                                allocator, len, data);
+}
 void   raftoral__emitted_batch__init
                      (Raftoral__EmittedBatch         *message)
 {
@@ -7898,7 +7930,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__search_attribute
   (ProtobufCMessageInit) raftoral__workflow_checkpoint__search_attributes_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[22] =
 {
   {
     "workflow_id",
@@ -8128,6 +8160,42 @@ static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "failed_attempt",
+    1200,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint, failed_attempt),
+    &raftoral__attempt_failure__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_step",
+    1201,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint, next_step),
+    &raftoral__next_step__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "takes_time",
+    1202,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCheckpoint, takes_time),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
   14,   /* field[14] = announcement */
@@ -8136,27 +8204,31 @@ static const unsigned raftoral__workflow_checkpoint__field_indices_by_name[] = {
   13,   /* field[13] = call */
   4,   /* field[4] = epoch */
   10,   /* field[10] = exhaustion */
+  19,   /* field[19] = failed_attempt */
   8,   /* field[8] = failure */
   11,   /* field[11] = is_final */
   1,   /* field[1] = key */
   6,   /* field[6] = kind */
+  20,   /* field[20] = next_step */
   5,   /* field[5] = position */
   3,   /* field[3] = run_id */
   15,   /* field[15] = search_attributes */
   18,   /* field[18] = slot */
   17,   /* field[17] = stream_batch_count */
   16,   /* field[16] = stream_serial */
+  21,   /* field[21] = takes_time */
   12,   /* field[12] = undone_key */
   2,   /* field[2] = value */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__workflow_checkpoint__number_ranges[4 + 1] =
+static const ProtobufCIntRange raftoral__workflow_checkpoint__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 540, 10 },
   { 830, 16 },
   { 860, 18 },
-  { 0, 19 }
+  { 1200, 19 },
+  { 0, 22 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
 {
@@ -8166,11 +8238,165 @@ const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
   "Raftoral__WorkflowCheckpoint",
   "raftoral",
   sizeof(Raftoral__WorkflowCheckpoint),
-  19,
+  22,
   raftoral__workflow_checkpoint__field_descriptors,
   raftoral__workflow_checkpoint__field_indices_by_name,
-  4,  raftoral__workflow_checkpoint__number_ranges,
+  5,  raftoral__workflow_checkpoint__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_checkpoint__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__attempt_failure__field_descriptors[5] =
+{
+  {
+    "attempt",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__AttemptFailure, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "message",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__AttemptFailure, message),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "error_type",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__AttemptFailure, error_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delay_milliseconds",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__AttemptFailure, delay_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "remaining_milliseconds",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__AttemptFailure, remaining_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__attempt_failure__field_indices_by_name[] = {
+  0,   /* field[0] = attempt */
+  3,   /* field[3] = delay_milliseconds */
+  2,   /* field[2] = error_type */
+  1,   /* field[1] = message */
+  4,   /* field[4] = remaining_milliseconds */
+};
+static const ProtobufCIntRange raftoral__attempt_failure__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__attempt_failure__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.AttemptFailure",
+  "AttemptFailure",
+  "Raftoral__AttemptFailure",
+  "raftoral",
+  sizeof(Raftoral__AttemptFailure),
+  5,
+  raftoral__attempt_failure__field_descriptors,
+  raftoral__attempt_failure__field_indices_by_name,
+  1,  raftoral__attempt_failure__number_ranges,
+  (ProtobufCMessageInit) raftoral__attempt_failure__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__next_step__field_descriptors[3] =
+{
+  {
+    "position",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NextStep, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NextStep, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "call",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NextStep, call),
+    &raftoral__call_marks__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__next_step__field_indices_by_name[] = {
+  2,   /* field[2] = call */
+  1,   /* field[1] = key */
+  0,   /* field[0] = position */
+};
+static const ProtobufCIntRange raftoral__next_step__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__next_step__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.NextStep",
+  "NextStep",
+  "Raftoral__NextStep",
+  "raftoral",
+  sizeof(Raftoral__NextStep),
+  3,
+  raftoral__next_step__field_descriptors,
+  raftoral__next_step__field_indices_by_name,
+  1,  raftoral__next_step__number_ranges,
+  (ProtobufCMessageInit) raftoral__next_step__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__emitted_batch__field_descriptors[9] =
@@ -10582,7 +10808,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_summary__descriptor =
   (ProtobufCMessageInit) raftoral__workflow_summary__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__checkpoint_summary__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raftoral__checkpoint_summary__field_descriptors[15] =
 {
   {
     "position",
@@ -10752,6 +10978,18 @@ static const ProtobufCFieldDescriptor raftoral__checkpoint_summary__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "retry_milliseconds",
+    1200,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckpointSummary, retry_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__checkpoint_summary__field_indices_by_name[] = {
   6,   /* field[6] = attempt */
@@ -10767,14 +11005,16 @@ static const unsigned raftoral__checkpoint_summary__field_indices_by_name[] = {
   12,   /* field[12] = marks */
   0,   /* field[0] = position */
   8,   /* field[8] = recorded_milliseconds */
+  14,   /* field[14] = retry_milliseconds */
   3,   /* field[3] = value */
 };
-static const ProtobufCIntRange raftoral__checkpoint_summary__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__checkpoint_summary__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 130, 10 },
   { 540, 11 },
-  { 0, 14 }
+  { 1200, 14 },
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raftoral__checkpoint_summary__descriptor =
 {
@@ -10784,10 +11024,10 @@ const ProtobufCMessageDescriptor raftoral__checkpoint_summary__descriptor =
   "Raftoral__CheckpointSummary",
   "raftoral",
   sizeof(Raftoral__CheckpointSummary),
-  14,
+  15,
   raftoral__checkpoint_summary__field_descriptors,
   raftoral__checkpoint_summary__field_indices_by_name,
-  3,  raftoral__checkpoint_summary__number_ranges,
+  4,  raftoral__checkpoint_summary__number_ranges,
   (ProtobufCMessageInit) raftoral__checkpoint_summary__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -10893,7 +11133,7 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__search_at
   (ProtobufCMessageInit) raftoral__describe_workflow_response__search_attributes_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[22] =
+static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[23] =
 {
   {
     "summary",
@@ -11159,6 +11399,18 @@ static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "stores_attempts",
+    1200,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowResponse, stores_attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_workflow_response__field_indices_by_name[] = {
   7,   /* field[7] = cancel_log_index */
@@ -11180,11 +11432,12 @@ static const unsigned raftoral__describe_workflow_response__field_indices_by_nam
   21,   /* field[21] = reset_run_uuid */
   2,   /* field[2] = result */
   10,   /* field[10] = search_attributes */
+  22,   /* field[22] = stores_attempts */
   0,   /* field[0] = summary */
   5,   /* field[5] = traceparent */
   6,   /* field[6] = tracestate */
 };
-static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[7 + 1] =
+static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[8 + 1] =
 {
   { 1, 0 },
   { 130, 12 },
@@ -11193,7 +11446,8 @@ static const ProtobufCIntRange raftoral__describe_workflow_response__number_rang
   { 800, 18 },
   { 830, 19 },
   { 840, 20 },
-  { 0, 22 }
+  { 1200, 22 },
+  { 0, 23 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descriptor =
 {
@@ -11203,10 +11457,10 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descripto
   "Raftoral__DescribeWorkflowResponse",
   "raftoral",
   sizeof(Raftoral__DescribeWorkflowResponse),
-  22,
+  23,
   raftoral__describe_workflow_response__field_descriptors,
   raftoral__describe_workflow_response__field_indices_by_name,
-  7,  raftoral__describe_workflow_response__number_ranges,
+  8,  raftoral__describe_workflow_response__number_ranges,
   (ProtobufCMessageInit) raftoral__describe_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

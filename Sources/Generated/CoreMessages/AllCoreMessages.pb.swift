@@ -19,6 +19,8 @@ package enum AllCoreMessages {
         Command.self,
         RunObjects.self,
         NextRun.self,
+        AttemptFailure.self,
+        NextStep.self,
         StepSlot.self,
         CallMarks.self,
         StepExhaustion.self,

@@ -157,8 +157,10 @@ public struct RunBeginning: WireMessage {
     public var keyOrigins: [MirroredOrigin]
     /// When a call gets its state, the whole run comes again.
     public var objects: Optional<RunObjects>
+    /// May become false with a new epoch.
+    public var storesAttempts: Bool
 
-    public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, requestID: String = "", trace: TraceContext? = nil, startedMilliseconds: Int64 = 0, uuid: String = "", hasUniqueKeys: Bool = false, namesCalls: Bool = false, followsContract: Bool = false, keyOrigins: [MirroredOrigin] = [], objects: RunObjects? = nil) {
+    public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, requestID: String = "", trace: TraceContext? = nil, startedMilliseconds: Int64 = 0, uuid: String = "", hasUniqueKeys: Bool = false, namesCalls: Bool = false, followsContract: Bool = false, keyOrigins: [MirroredOrigin] = [], objects: RunObjects? = nil, storesAttempts: Bool = false) {
         self.workflowID = workflowID
         self.type = type
         self.version = version
@@ -172,6 +174,7 @@ public struct RunBeginning: WireMessage {
         self.followsContract = followsContract
         self.keyOrigins = keyOrigins
         self.objects = objects
+        self.storesAttempts = storesAttempts
     }
 }
 
@@ -202,11 +205,13 @@ extension RunBeginning: ProtobufMessage {
             namesCalls: raw.pointee.names_calls != 0,
             followsContract: raw.pointee.follows_contract != 0,
             keyOrigins: try FieldReader.list(raw.pointee.n_key_origins, raw.pointee.key_origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RunBeginning.key_origins") },
-            objects: try FieldReader.message(raw.pointee.objects))
+            objects: try FieldReader.message(raw.pointee.objects),
+            storesAttempts: raw.pointee.stores_attempts != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.storesAttempts { writer.varint(1200, self.storesAttempts ? 1 : 0) }
         if let value = self.objects { do { let mark = writer.count; value.write(to: &writer); writer.header(830, since: mark) } }
         for element in self.keyOrigins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(13, since: mark) } }
         if self.followsContract { writer.varint(12, self.followsContract ? 1 : 0) }
@@ -628,8 +633,9 @@ public struct MirroredStep: WireMessage {
     public var announcement: UInt32
     public var attempt: UInt32
     public var slot: Optional<StepSlot>
+    public var failure: Optional<AttemptFailure>
 
-    public init(position: UInt32 = 0, name: String = "", call: CallMarks? = nil, index: LogIndex = 0, announcement: UInt32 = 0, attempt: UInt32 = 0, slot: StepSlot? = nil) {
+    public init(position: UInt32 = 0, name: String = "", call: CallMarks? = nil, index: LogIndex = 0, announcement: UInt32 = 0, attempt: UInt32 = 0, slot: StepSlot? = nil, failure: AttemptFailure? = nil) {
         self.position = position
         self.name = name
         self.call = call
@@ -637,6 +643,7 @@ public struct MirroredStep: WireMessage {
         self.announcement = announcement
         self.attempt = attempt
         self.slot = slot
+        self.failure = failure
     }
 }
 
@@ -661,11 +668,13 @@ extension MirroredStep: ProtobufMessage {
             index: try FieldReader.identifier(raw.pointee.index, "raftoral.MirroredStep.index"),
             announcement: raw.pointee.announcement,
             attempt: raw.pointee.attempt,
-            slot: try FieldReader.message(raw.pointee.slot))
+            slot: try FieldReader.message(raw.pointee.slot),
+            failure: try FieldReader.message(raw.pointee.failure))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.failure { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
         if let value = self.slot { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         if self.attempt != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.attempt)) }
         if self.announcement != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.announcement)) }

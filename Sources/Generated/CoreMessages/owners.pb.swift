@@ -102,8 +102,10 @@ public struct OpenSessionRequest: WireMessage {
     public var processID: String
     /// Its name and version.
     public var sdk: String
+    /// The highest one whose rules for runs the worker knows; 0: level 11.
+    public var protocolLevel: UInt32
 
-    public init(namespace: String = "", key: SessionKey, workflows: [WorkflowCode] = [], leaseMilliseconds: UInt32 = 0, runCountMax: UInt32 = 0, byteCountMax: UInt64 = 0, heldRunIDs: [RunID] = [], identity: String = "", host: String = "", processID: String = "", sdk: String = "") {
+    public init(namespace: String = "", key: SessionKey, workflows: [WorkflowCode] = [], leaseMilliseconds: UInt32 = 0, runCountMax: UInt32 = 0, byteCountMax: UInt64 = 0, heldRunIDs: [RunID] = [], identity: String = "", host: String = "", processID: String = "", sdk: String = "", protocolLevel: UInt32 = 0) {
         self.namespace = namespace
         self.key = key
         self.workflows = workflows
@@ -115,6 +117,7 @@ public struct OpenSessionRequest: WireMessage {
         self.host = host
         self.processID = processID
         self.sdk = sdk
+        self.protocolLevel = protocolLevel
     }
 }
 
@@ -143,11 +146,13 @@ extension OpenSessionRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.OpenSessionRequest.identity"),
             host: try FieldReader.text(raw.pointee.host, "raftoral.OpenSessionRequest.host"),
             processID: try FieldReader.text(raw.pointee.process_id, "raftoral.OpenSessionRequest.process_id"),
-            sdk: try FieldReader.text(raw.pointee.sdk, "raftoral.OpenSessionRequest.sdk"))
+            sdk: try FieldReader.text(raw.pointee.sdk, "raftoral.OpenSessionRequest.sdk"),
+            protocolLevel: raw.pointee.protocol_level)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.protocolLevel != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.protocolLevel)) }
         if !self.sdk.isEmpty { writer.text(11, self.sdk) }
         if !self.processID.isEmpty { writer.text(10, self.processID) }
         if !self.host.isEmpty { writer.text(9, self.host) }

@@ -637,7 +637,7 @@ extension Command {
         public var undoneKey: String
         /// From protocol level 10 on, like the next field.
         public var call: Optional<CallMarks>
-        /// Not 0: this is no outcome. It announces that `attempt` is about to begin, or with attempt 0 that it has not. The highest one counts.
+        /// Not 0: this is no outcome. It announces that `attempt` may begin, and that no later one has begun. The highest one counts.
         public var announcement: UInt32
         /// JSON: a side effect sets these, and null removes one. From protocol level 10 on.
         public var searchAttributes: [String: Payload]
@@ -648,8 +648,16 @@ extension Command {
         public var streamSerial: UInt64
         /// Also those that were refused.
         public var streamBatchCount: UInt32
+        /// From protocol level 12 on.
+        /// only in an announcement: `attempt` has failed, and the step waits for the next one.
+        public var failedAttempt: Optional<AttemptFailure>
+        /// The step that the code calls when it gets this outcome. The same entry announces its first attempt, unless the run was asked to
+        /// cancel, or the position has an outcome already.
+        public var nextStep: Optional<NextStep>
+        /// The cluster replaces `value` by its time, in milliseconds since 1970.
+        public var takesTime: Bool
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil, isFinal: Bool = false, undoneKey: String = "", call: CallMarks? = nil, announcement: UInt32 = 0, searchAttributes: [String: Payload] = [:], slot: StepSlot? = nil, streamSerial: UInt64 = 0, streamBatchCount: UInt32 = 0) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil, isFinal: Bool = false, undoneKey: String = "", call: CallMarks? = nil, announcement: UInt32 = 0, searchAttributes: [String: Payload] = [:], slot: StepSlot? = nil, streamSerial: UInt64 = 0, streamBatchCount: UInt32 = 0, failedAttempt: AttemptFailure? = nil, nextStep: NextStep? = nil, takesTime: Bool = false) {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -668,6 +676,9 @@ extension Command {
             self.slot = slot
             self.streamSerial = streamSerial
             self.streamBatchCount = streamBatchCount
+            self.failedAttempt = failedAttempt
+            self.nextStep = nextStep
+            self.takesTime = takesTime
         }
     }
 }
@@ -695,11 +706,17 @@ extension Command.Checkpoint: ProtobufMapped {
             searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.WorkflowCheckpoint.search_attributes"), try FieldReader.messageOrBlank(entry.pointee.value)) },
             slot: try FieldReader.message(raw.pointee.slot),
             streamSerial: raw.pointee.stream_serial,
-            streamBatchCount: raw.pointee.stream_batch_count)
+            streamBatchCount: raw.pointee.stream_batch_count,
+            failedAttempt: try FieldReader.message(raw.pointee.failed_attempt),
+            nextStep: try FieldReader.message(raw.pointee.next_step),
+            takesTime: raw.pointee.takes_time != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.takesTime { writer.varint(1202, self.takesTime ? 1 : 0) }
+        if let value = self.nextStep { do { let mark = writer.count; value.write(to: &writer); writer.header(1201, since: mark) } }
+        if let value = self.failedAttempt { do { let mark = writer.count; value.write(to: &writer); writer.header(1200, since: mark) } }
         if let value = self.slot { do { let mark = writer.count; value.write(to: &writer); writer.header(860, since: mark) } }
         if self.streamBatchCount != 0 { writer.varint(831, UInt64(truncatingIfNeeded: self.streamBatchCount)) }
         if self.streamSerial != 0 { writer.varint(830, UInt64(truncatingIfNeeded: self.streamSerial)) }
@@ -718,6 +735,97 @@ extension Command.Checkpoint: ProtobufMapped {
         writer.run(4, self.run)
         if let value = self.value { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if !self.key.isEmpty { writer.text(2, self.key) }
+    }
+}
+
+/// The last failed attempt of a Swift step that has attempts left.
+public struct AttemptFailure: WireMessage {
+    public var attempt: UInt32
+    public var message: String
+    public var errorType: String
+    /// Before the next attempt. In a mirror, it becomes 0 when the delay is over.
+    public var delayMilliseconds: UInt64
+    /// Of the duration of the step's retry policy, after the delay; 0: it has none.
+    public var remainingMilliseconds: UInt64
+
+    public init(attempt: UInt32 = 0, message: String = "", errorType: String = "", delayMilliseconds: UInt64 = 0, remainingMilliseconds: UInt64 = 0) {
+        self.attempt = attempt
+        self.message = message
+        self.errorType = errorType
+        self.delayMilliseconds = delayMilliseconds
+        self.remainingMilliseconds = remainingMilliseconds
+    }
+}
+
+extension AttemptFailure: ProtobufMessage {
+    public typealias Raw = Raftoral__AttemptFailure
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__attempt_failure__init(raw) }
+    public static var protobufName: StaticString { "raftoral.AttemptFailure" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__attempt_failure__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            attempt: raw.pointee.attempt,
+            message: try FieldReader.text(raw.pointee.message, "raftoral.AttemptFailure.message"),
+            errorType: try FieldReader.text(raw.pointee.error_type, "raftoral.AttemptFailure.error_type"),
+            delayMilliseconds: raw.pointee.delay_milliseconds,
+            remainingMilliseconds: raw.pointee.remaining_milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.remainingMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.remainingMilliseconds)) }
+        if self.delayMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.delayMilliseconds)) }
+        if !self.errorType.isEmpty { writer.text(3, self.errorType) }
+        if !self.message.isEmpty { writer.text(2, self.message) }
+        if self.attempt != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.attempt)) }
+    }
+}
+
+public struct NextStep: WireMessage {
+    public var position: UInt32
+    public var key: String
+    public var call: Optional<CallMarks>
+
+    public init(position: UInt32 = 0, key: String = "", call: CallMarks? = nil) {
+        self.position = position
+        self.key = key
+        self.call = call
+    }
+}
+
+extension NextStep: ProtobufMessage {
+    public typealias Raw = Raftoral__NextStep
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__next_step__init(raw) }
+    public static var protobufName: StaticString { "raftoral.NextStep" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__next_step__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            position: raw.pointee.position,
+            key: try FieldReader.text(raw.pointee.key, "raftoral.NextStep.key"),
+            call: try FieldReader.message(raw.pointee.call))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.call { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.key.isEmpty { writer.text(2, self.key) }
+        if self.position != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.position)) }
     }
 }
 
@@ -1862,8 +1970,10 @@ public struct CheckpointSummary: WireMessage {
     public var marks: String
     /// Of a timer.
     public var durationMilliseconds: Int64
+    /// Of an open step that waits for its next attempt: the unix time at which that is due.
+    public var retryMilliseconds: Int64
 
-    public init(position: UInt32 = 0, key: String = "", kind: String = "", value: Payload? = nil, failure: String = "", epoch: Epoch = 0, attempt: UInt32 = 0, logIndex: LogIndex = 0, recordedMilliseconds: Int64 = 0, isPending: Bool = false, idempotencyKey: String = "", id: String = "", marks: String = "", durationMilliseconds: Int64 = 0) {
+    public init(position: UInt32 = 0, key: String = "", kind: String = "", value: Payload? = nil, failure: String = "", epoch: Epoch = 0, attempt: UInt32 = 0, logIndex: LogIndex = 0, recordedMilliseconds: Int64 = 0, isPending: Bool = false, idempotencyKey: String = "", id: String = "", marks: String = "", durationMilliseconds: Int64 = 0, retryMilliseconds: Int64 = 0) {
         self.position = position
         self.key = key
         self.kind = kind
@@ -1878,6 +1988,7 @@ public struct CheckpointSummary: WireMessage {
         self.id = id
         self.marks = marks
         self.durationMilliseconds = durationMilliseconds
+        self.retryMilliseconds = retryMilliseconds
     }
 }
 
@@ -1909,11 +2020,13 @@ extension CheckpointSummary: ProtobufMessage {
             idempotencyKey: try FieldReader.text(raw.pointee.idempotency_key, "raftoral.CheckpointSummary.idempotency_key"),
             id: try FieldReader.text(raw.pointee.id, "raftoral.CheckpointSummary.id"),
             marks: try FieldReader.text(raw.pointee.marks, "raftoral.CheckpointSummary.marks"),
-            durationMilliseconds: raw.pointee.duration_milliseconds)
+            durationMilliseconds: raw.pointee.duration_milliseconds,
+            retryMilliseconds: raw.pointee.retry_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.retryMilliseconds != 0 { writer.varint(1200, UInt64(truncatingIfNeeded: self.retryMilliseconds)) }
         if self.durationMilliseconds != 0 { writer.varint(542, UInt64(truncatingIfNeeded: self.durationMilliseconds)) }
         if !self.marks.isEmpty { writer.text(541, self.marks) }
         if !self.id.isEmpty { writer.text(540, self.id) }
@@ -1954,7 +2067,7 @@ public struct DescribeWorkflowResponse: WireMessage {
     public var isExported: Bool
     /// Of a Swift run that began at protocol level 10 or later: its keys follow names, and not positions.
     public var namesCalls: Bool
-    /// Swift steps without an outcome that have paused, or were announced.
+    /// Swift steps without an outcome, with their last attempts and failures.
     public var openSteps: [CheckpointSummary]
     /// A repair has made this Swift run.
     public var isRepaired: Bool
@@ -1969,8 +2082,10 @@ public struct DescribeWorkflowResponse: WireMessage {
     public var eventCount: UInt64
     /// The run that a reset or a repair has made of this one; empty: none.
     public var resetRunUUID: String
+    /// Of a Swift run that has the rules of protocol level 12.
+    public var storesAttempts: Bool
 
-    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], furtherArguments: [Payload] = [], nextIdempotencyKey: String = "", isExported: Bool = false, namesCalls: Bool = false, openSteps: [CheckpointSummary] = [], isRepaired: Bool = false, nextPageToken: String = "", followsContract: Bool = false, objects: RunObjects? = nil, eventCount: UInt64 = 0, resetRunUUID: String = "") {
+    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], furtherArguments: [Payload] = [], nextIdempotencyKey: String = "", isExported: Bool = false, namesCalls: Bool = false, openSteps: [CheckpointSummary] = [], isRepaired: Bool = false, nextPageToken: String = "", followsContract: Bool = false, objects: RunObjects? = nil, eventCount: UInt64 = 0, resetRunUUID: String = "", storesAttempts: Bool = false) {
         self.summary = summary
         self.input = input
         self.result = result
@@ -1992,6 +2107,7 @@ public struct DescribeWorkflowResponse: WireMessage {
         self.objects = objects
         self.eventCount = eventCount
         self.resetRunUUID = resetRunUUID
+        self.storesAttempts = storesAttempts
     }
 }
 
@@ -2030,11 +2146,13 @@ extension DescribeWorkflowResponse: ProtobufMessage {
             followsContract: raw.pointee.follows_contract != 0,
             objects: try FieldReader.message(raw.pointee.objects),
             eventCount: raw.pointee.event_count,
-            resetRunUUID: try FieldReader.text(raw.pointee.reset_run_uuid, "raftoral.DescribeWorkflowResponse.reset_run_uuid"))
+            resetRunUUID: try FieldReader.text(raw.pointee.reset_run_uuid, "raftoral.DescribeWorkflowResponse.reset_run_uuid"),
+            storesAttempts: raw.pointee.stores_attempts != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.storesAttempts { writer.varint(1200, self.storesAttempts ? 1 : 0) }
         if !self.resetRunUUID.isEmpty { writer.text(841, self.resetRunUUID) }
         if self.eventCount != 0 { writer.varint(840, UInt64(truncatingIfNeeded: self.eventCount)) }
         if let value = self.objects { do { let mark = writer.count; value.write(to: &writer); writer.header(830, since: mark) } }

@@ -108,6 +108,7 @@ package enum AllEngineMessages {
         AttachedRequest.self,
         FunctionState.self,
         OpenSwiftStep.self,
+        FailedSwiftAttempt.self,
         StepSlotRequest.self,
         SwiftPause.self,
         ParentExecution.self,

@@ -1740,13 +1740,16 @@ extension ExecutionCommand {
         public var parkedEventCount: Int64
         /// Its owner says that it has not executed the run.
         public var isUnexecuted: Bool
+        /// The worker knows no later rules, so the run gives those up.
+        public var isOfLevel11: Bool
 
-        public init(run: LogIndex = 0, epoch: Epoch = 0, owner: NodeID = 0, parkedEventCount: Int64 = 0, isUnexecuted: Bool = false) {
+        public init(run: LogIndex = 0, epoch: Epoch = 0, owner: NodeID = 0, parkedEventCount: Int64 = 0, isUnexecuted: Bool = false, isOfLevel11: Bool = false) {
             self.run = run
             self.epoch = epoch
             self.owner = owner
             self.parkedEventCount = parkedEventCount
             self.isUnexecuted = isUnexecuted
+            self.isOfLevel11 = isOfLevel11
         }
     }
 }
@@ -1761,11 +1764,13 @@ extension ExecutionCommand.MoveRun: ProtobufMapped {
             epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.engine.MoveRun.epoch"),
             owner: try FieldReader.identifier(raw.pointee.owner, "raftoral.engine.MoveRun.owner"),
             parkedEventCount: raw.pointee.parked_event_count,
-            isUnexecuted: raw.pointee.is_unexecuted != 0)
+            isUnexecuted: raw.pointee.is_unexecuted != 0,
+            isOfLevel11: raw.pointee.is_of_level_11 != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isOfLevel11 { writer.varint(6, self.isOfLevel11 ? 1 : 0) }
         if self.isUnexecuted { writer.varint(5, self.isUnexecuted ? 1 : 0) }
         if self.parkedEventCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.parkedEventCount)) }
         if self.owner.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
@@ -6996,8 +7001,10 @@ public struct FunctionState: ComparedByEncoding {
     public var lossCount: UInt32
     /// Not 0: its last execution was on a worker, and has seen no later entry.
     public var releasedIndex: LogIndex
+    /// It began at protocol level 12 or later, and no worker of an earlier level has had it.
+    public var storesAttempts: Bool
 
-    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false, keyOrigins: [Origin] = [], hasUsedUpAttempts: Bool = false, hasFinalFailure: Bool = false, namesCalls: Bool = false, unexecutedEpoch: Epoch = 0, resumedEpoch: Epoch = 0, resumeRequestID: String = "", followsContract: Bool = false, callSalt: [UInt8] = [], saltedKeys: String = "", lossCount: UInt32 = 0, releasedIndex: LogIndex = 0) {
+    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false, keyOrigins: [Origin] = [], hasUsedUpAttempts: Bool = false, hasFinalFailure: Bool = false, namesCalls: Bool = false, unexecutedEpoch: Epoch = 0, resumedEpoch: Epoch = 0, resumeRequestID: String = "", followsContract: Bool = false, callSalt: [UInt8] = [], saltedKeys: String = "", lossCount: UInt32 = 0, releasedIndex: LogIndex = 0, storesAttempts: Bool = false) {
         self.version = version
         self.owner = owner
         self.ownerIncarnation = ownerIncarnation
@@ -7019,6 +7026,7 @@ public struct FunctionState: ComparedByEncoding {
         self.saltedKeys = saltedKeys
         self.lossCount = lossCount
         self.releasedIndex = releasedIndex
+        self.storesAttempts = storesAttempts
     }
 }
 
@@ -7057,11 +7065,13 @@ extension FunctionState: ProtobufMessage {
             callSalt: FieldReader.bytes(raw.pointee.call_salt),
             saltedKeys: try FieldReader.text(raw.pointee.salted_keys, "raftoral.engine.FunctionState.salted_keys"),
             lossCount: raw.pointee.loss_count,
-            releasedIndex: try FieldReader.identifier(raw.pointee.released_index, "raftoral.engine.FunctionState.released_index"))
+            releasedIndex: try FieldReader.identifier(raw.pointee.released_index, "raftoral.engine.FunctionState.released_index"),
+            storesAttempts: raw.pointee.stores_attempts != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.storesAttempts { writer.varint(1200, self.storesAttempts ? 1 : 0) }
         if self.releasedIndex.rawValue != 0 { writer.varint(901, UInt64(truncatingIfNeeded: self.releasedIndex.rawValue)) }
         if self.lossCount != 0 { writer.varint(900, UInt64(truncatingIfNeeded: self.lossCount)) }
         if !self.saltedKeys.isEmpty { writer.text(831, self.saltedKeys) }
@@ -7099,8 +7109,10 @@ public struct OpenSwiftStep: ComparedByEncoding {
     public var startedIndex: LogIndex
     /// From protocol level 11 on.
     public var request: Optional<StepSlotRequest>
+    /// From protocol level 12 on.
+    public var failure: Optional<FailedSwiftAttempt>
 
-    public init(position: UInt32 = 0, name: String = "", id: String = "", marks: String = "", announcement: UInt32 = 0, attempt: UInt32 = 0, startedIndex: LogIndex = 0, request: StepSlotRequest? = nil) {
+    public init(position: UInt32 = 0, name: String = "", id: String = "", marks: String = "", announcement: UInt32 = 0, attempt: UInt32 = 0, startedIndex: LogIndex = 0, request: StepSlotRequest? = nil, failure: FailedSwiftAttempt? = nil) {
         self.position = position
         self.name = name
         self.id = id
@@ -7109,6 +7121,7 @@ public struct OpenSwiftStep: ComparedByEncoding {
         self.attempt = attempt
         self.startedIndex = startedIndex
         self.request = request
+        self.failure = failure
     }
 }
 
@@ -7134,11 +7147,13 @@ extension OpenSwiftStep: ProtobufMessage {
             announcement: raw.pointee.announcement,
             attempt: raw.pointee.attempt,
             startedIndex: try FieldReader.identifier(raw.pointee.started_index, "raftoral.engine.OpenSwiftStep.started_index"),
-            request: try FieldReader.message(raw.pointee.request))
+            request: try FieldReader.message(raw.pointee.request),
+            failure: try FieldReader.message(raw.pointee.failure))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.failure { do { let mark = writer.count; value.write(to: &writer); writer.header(1200, since: mark) } }
         if let value = self.request { do { let mark = writer.count; value.write(to: &writer); writer.header(860, since: mark) } }
         if self.startedIndex.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.startedIndex.rawValue)) }
         if self.attempt != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.attempt)) }
@@ -7147,6 +7162,61 @@ extension OpenSwiftStep: ProtobufMessage {
         if !self.id.isEmpty { writer.text(3, self.id) }
         if !self.name.isEmpty { writer.text(2, self.name) }
         if self.position != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.position)) }
+    }
+}
+
+/// The last failed attempt of an open Swift step. raftoral.AttemptFailure explains the fields.
+public struct FailedSwiftAttempt: ComparedByEncoding {
+    public var attempt: UInt32
+    public var message: String
+    public var errorType: String
+    /// Of the next attempt; 0: the delay is over.
+    public var dueMilliseconds: Int64
+    public var remainingMilliseconds: UInt64
+    /// Of the step's first failure.
+    public var sinceMilliseconds: Int64
+
+    public init(attempt: UInt32 = 0, message: String = "", errorType: String = "", dueMilliseconds: Int64 = 0, remainingMilliseconds: UInt64 = 0, sinceMilliseconds: Int64 = 0) {
+        self.attempt = attempt
+        self.message = message
+        self.errorType = errorType
+        self.dueMilliseconds = dueMilliseconds
+        self.remainingMilliseconds = remainingMilliseconds
+        self.sinceMilliseconds = sinceMilliseconds
+    }
+}
+
+extension FailedSwiftAttempt: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__FailedSwiftAttempt
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__failed_swift_attempt__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.FailedSwiftAttempt" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__failed_swift_attempt__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            attempt: raw.pointee.attempt,
+            message: try FieldReader.text(raw.pointee.message, "raftoral.engine.FailedSwiftAttempt.message"),
+            errorType: try FieldReader.text(raw.pointee.error_type, "raftoral.engine.FailedSwiftAttempt.error_type"),
+            dueMilliseconds: raw.pointee.due_milliseconds,
+            remainingMilliseconds: raw.pointee.remaining_milliseconds,
+            sinceMilliseconds: raw.pointee.since_milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.sinceMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.sinceMilliseconds)) }
+        if self.remainingMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.remainingMilliseconds)) }
+        if self.dueMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.dueMilliseconds)) }
+        if !self.errorType.isEmpty { writer.text(3, self.errorType) }
+        if !self.message.isEmpty { writer.text(2, self.message) }
+        if self.attempt != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.attempt)) }
     }
 }
 

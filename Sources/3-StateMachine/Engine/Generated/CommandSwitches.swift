@@ -1200,7 +1200,7 @@ extension ExecutionCommand {
     @inlinable package static func forgetWorker(owner: NodeID = 0) -> Self {
         .forgetWorker(.init(owner: owner))
     }
-    @inlinable package static func moveRun(run: LogIndex = 0, epoch: Epoch = 0, owner: NodeID = 0, parkedEventCount: Int64 = 0, isUnexecuted: Bool = false) -> Self {
-        .moveRun(.init(run: run, epoch: epoch, owner: owner, parkedEventCount: parkedEventCount, isUnexecuted: isUnexecuted))
+    @inlinable package static func moveRun(run: LogIndex = 0, epoch: Epoch = 0, owner: NodeID = 0, parkedEventCount: Int64 = 0, isUnexecuted: Bool = false, isOfLevel11: Bool = false) -> Self {
+        .moveRun(.init(run: run, epoch: epoch, owner: owner, parkedEventCount: parkedEventCount, isUnexecuted: isUnexecuted, isOfLevel11: isOfLevel11))
     }
 }

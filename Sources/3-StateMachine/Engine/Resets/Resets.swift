@@ -78,6 +78,7 @@ struct Resets {
         run.resetMemory = next.flaw.map { "event \($0.eventID): \($0.problem)" }
         run.state.function?.namesCalls = base.state.function?.namesCalls == true
         run.state.function?.followsContract = base.state.function?.followsContract == true
+        run.state.function?.storesAttempts = base.state.function?.storesAttempts == true
         run.swift.followHistory()
         ExternalPayloads(run: run).count(inheritedFrom: base)
         run.state.limitsBox = base.state.limitsBox

@@ -80,7 +80,11 @@ extension Rules {
     /// The same for a command of a Swift run.
     func withoutNewFields(_ command: Command) -> Command {
         switch command {
-        case .checkpoint(var checkpoint) where !isLevel11:
+        case .checkpoint(var checkpoint) where !isLevel12:
+            checkpoint.failedAttempt = nil
+            checkpoint.nextStep = nil
+            checkpoint.takesTime = false
+            if isLevel11 { return .checkpoint(checkpoint) }
             checkpoint.slot = nil
             if isLevel10 { return .checkpoint(checkpoint) }
             checkpoint.searchAttributes = [:]

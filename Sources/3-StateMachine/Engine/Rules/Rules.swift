@@ -21,14 +21,15 @@ public struct Rules: Equatable, Sendable {
     package var isBelowFloor: Bool { level < Version.floorLevel }
     package func isBehind(_ clusterLevel: UInt32) -> Bool { level < clusterLevel }
     /// False: a command has to pass `withoutNewFields`.
-    var knowsAllFields: Bool { isLevel11 }
+    var knowsAllFields: Bool { isLevel12 }
 
-    /// Only the files of this folder use these. Level 10 is released, so a new rule needs level 11.
+    /// Only the files of this folder use these. Level 11 is released, so a new rule needs level 12.
     var isLevel7: Bool { level >= Version.rulesLevel }
     var isLevel8: Bool { level >= Version.correctionsLevel }
     var isLevel9: Bool { level >= Version.guaranteesLevel }
     var isLevel10: Bool { level >= Version.applicationsLevel }
     var isLevel11: Bool { level >= Version.contractLevel }
+    var isLevel12: Bool { level >= Version.attemptsLevel }
 
     /// The level of a command that the engine applies at every level.
     static let anyLevel: UInt32 = 0

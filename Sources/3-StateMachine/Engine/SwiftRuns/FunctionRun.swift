@@ -78,6 +78,7 @@ package struct SwiftPart: RunPart {
             }
             begun.namesCalls = asked.namesCalls
             begun.followsContract = asked.followsContract
+            begun.storesAttempts = asked.storesAttempts
             begun.objects = objects(of: start)
             begun.unexecutedEpoch = asked.unexecutedEpoch
             begun.epoch = asked.epoch
@@ -250,6 +251,7 @@ package struct SwiftPart: RunPart {
         if rules.makesUniqueKeys { run.state.function?.hasUniqueKeys = true }
         run.state.function?.namesCalls = rules.namesCalls
         run.state.function?.followsContract = rules.beginsSwiftRunsUnderContract
+        run.state.function?.storesAttempts = rules.storesSwiftAttempts
     }
 
     /// The time has come for the owner to begin.
@@ -269,6 +271,7 @@ extension FunctionState {
             keyOrigins: run.keyOrigins.map {
                 Origin(runID: $0.name, end: $0.end, keyNumbers: $0.keyNumbers.ordered(), keepsListed: $0.keepsListed)
             }, namesCalls: run.namesCalls, unexecutedEpoch: run.unexecutedEpoch, followsContract: run.followsContract)
+        storesAttempts = run.storesAttempts
         if let salt = run.objects.salt {
             callSalt = salt.list
             saltedKeys = run.objects.base

@@ -12,7 +12,7 @@ extension RunBeginning {
             keyOrigins: run.keyOrigins.map {
                 MirroredOrigin(
                     name: $0.name, end: $0.end, keyNumbers: $0.keyNumbers.ordered(), keepsListed: $0.keepsListed)
-            }, objects: run.objects)
+            }, objects: run.objects, storesAttempts: run.storesAttempts)
     }
 }
 
@@ -39,6 +39,7 @@ extension WorkflowRun {
         hasUniqueKeys = beginning.hasUniqueKeys
         namesCalls = beginning.namesCalls
         followsContract = beginning.followsContract
+        storesAttempts = beginning.storesAttempts
         objects = beginning.objects ?? RunObjects()
         keyOrigins = beginning.keyOrigins.map {
             StepKeys.Origin(name: $0.name, end: $0.end, keyNumbers: Set($0.keyNumbers), keepsListed: $0.keepsListed)
@@ -131,7 +132,7 @@ extension MirroredStep {
     init(_ step: OpenStep, at position: UInt32) {
         self.init(
             position: position, name: step.name, call: step.call, index: step.index, announcement: step.announcement,
-            attempt: step.attempt, slot: step.slot)
+            attempt: step.attempt, slot: step.slot, failure: step.failure)
     }
 }
 
@@ -141,6 +142,7 @@ extension OpenStep {
         announcement = step.announcement
         attempt = step.attempt
         slot = step.slot
+        failure = step.failure
     }
 }
 

@@ -6,6 +6,7 @@ struct RunFormat: Equatable, Sendable {
     /// Only the files of this folder use these.
     let isLevel10: Bool
     let isLevel11: Bool
+    let isLevel12: Bool
 
     /// Calls have marks, by which a replay finds them, and keys follow names and ids. Before: both followed positions.
     var namesCalls: Bool { isLevel10 }
@@ -24,5 +25,5 @@ struct RunFormat: Equatable, Sendable {
 }
 
 extension WorkflowRun {
-    var format: RunFormat { RunFormat(isLevel10: namesCalls, isLevel11: followsContract) }
+    var format: RunFormat { RunFormat(isLevel10: namesCalls, isLevel11: followsContract, isLevel12: storesAttempts) }
 }

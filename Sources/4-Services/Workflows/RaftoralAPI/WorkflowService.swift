@@ -239,7 +239,7 @@ extension Execution {
             namesCalls: whole?.namesCalls == true, openSteps: whole?.openCheckpoints ?? [],
             isRepaired: whole?.isRepaired == true, followsContract: whole?.followsContract == true,
             eventCount: UInt64(clamping: isRunning ? lastingEventCount : state.eventCount),
-            resetRunUUID: state.resetRunID)
+            resetRunUUID: state.resetRunID, storesAttempts: whole?.storesAttempts == true)
         if description.followsContract { description.objects = whole?.objects }
         return description
     }

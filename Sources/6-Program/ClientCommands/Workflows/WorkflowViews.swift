@@ -106,6 +106,7 @@ struct WorkflowView: Encodable {
     var openSteps: [Checkpoint]?
     var namesCalls: Bool?
     var followsContract: Bool?
+    var storesAttempts: Bool?
     /// `RunObjects` in Base64, for replays. Only a call and a run that has made one need it.
     var objects: String?
     var isRepaired: Bool?
@@ -139,6 +140,7 @@ struct WorkflowView: Encodable {
         openSteps = answer.openSteps.isEmpty ? nil : answer.openSteps.map(Checkpoint.init)
         namesCalls = answer.namesCalls ? true : nil
         followsContract = answer.followsContract ? true : nil
+        storesAttempts = answer.storesAttempts ? true : nil
         objects = answer.objects.flatMap {
             $0 == RunObjects(keys: $0.keys, origin: $0.origin) ? nil : Data($0.encoded()).base64EncodedString()
         }

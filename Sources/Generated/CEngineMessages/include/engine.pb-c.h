@@ -157,6 +157,7 @@ typedef struct Raftoral__Engine__WorkflowPause Raftoral__Engine__WorkflowPause;
 typedef struct Raftoral__Engine__AttachedRequest Raftoral__Engine__AttachedRequest;
 typedef struct Raftoral__Engine__FunctionState Raftoral__Engine__FunctionState;
 typedef struct Raftoral__Engine__OpenSwiftStep Raftoral__Engine__OpenSwiftStep;
+typedef struct Raftoral__Engine__FailedSwiftAttempt Raftoral__Engine__FailedSwiftAttempt;
 typedef struct Raftoral__Engine__StepSlotRequest Raftoral__Engine__StepSlotRequest;
 typedef struct Raftoral__Engine__SwiftPause Raftoral__Engine__SwiftPause;
 typedef struct Raftoral__Engine__ParentExecution Raftoral__Engine__ParentExecution;
@@ -1277,10 +1278,14 @@ struct  Raftoral__Engine__MoveRun
    * its owner says that it has not executed the run
    */
   protobuf_c_boolean is_unexecuted;
+  /*
+   * the worker knows no later rules, so the run gives those up
+   */
+  protobuf_c_boolean is_of_level_11;
 };
 #define RAFTORAL__ENGINE__MOVE_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__move_run__descriptor) \
-    , 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0 }
 
 
 /*
@@ -4035,10 +4040,14 @@ struct  Raftoral__Engine__FunctionState
    * not 0: its last execution was on a worker, and has seen no later entry
    */
   uint64_t released_index;
+  /*
+   * it began at protocol level 12 or later, and no worker of an earlier level has had it
+   */
+  protobuf_c_boolean stores_attempts;
 };
 #define RAFTORAL__ENGINE__FUNCTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__function_state__descriptor) \
-    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, {0,NULL}, (char *)protobuf_c_empty_string, 0, 0 }
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, {0,NULL}, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 /*
@@ -4064,10 +4073,38 @@ struct  Raftoral__Engine__OpenSwiftStep
    * from protocol level 11 on
    */
   Raftoral__Engine__StepSlotRequest *request;
+  /*
+   * from protocol level 12 on
+   */
+  Raftoral__Engine__FailedSwiftAttempt *failure;
 };
 #define RAFTORAL__ENGINE__OPEN_SWIFT_STEP__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__open_swift_step__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, NULL }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, NULL }
+
+
+/*
+ * The last failed attempt of an open Swift step. raftoral.AttemptFailure explains the fields.
+ */
+struct  Raftoral__Engine__FailedSwiftAttempt
+{
+  ProtobufCMessage base;
+  uint32_t attempt;
+  char *message;
+  char *error_type;
+  /*
+   * of the next attempt; 0: the delay is over
+   */
+  int64_t due_milliseconds;
+  uint64_t remaining_milliseconds;
+  /*
+   * of the step's first failure
+   */
+  int64_t since_milliseconds;
+};
+#define RAFTORAL__ENGINE__FAILED_SWIFT_ATTEMPT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__failed_swift_attempt__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 /*
@@ -6032,6 +6069,14 @@ Raftoral__Engine__OpenSwiftStep *
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
+/* Raftoral__Engine__FailedSwiftAttempt methods */
+void   raftoral__engine__failed_swift_attempt__init
+                     (Raftoral__Engine__FailedSwiftAttempt         *message);
+Raftoral__Engine__FailedSwiftAttempt *
+       raftoral__engine__failed_swift_attempt__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
 /* Raftoral__Engine__StepSlotRequest methods */
 void   raftoral__engine__step_slot_request__init
                      (Raftoral__Engine__StepSlotRequest         *message);
@@ -6679,6 +6724,9 @@ typedef void (*Raftoral__Engine__FunctionState_Closure)
 typedef void (*Raftoral__Engine__OpenSwiftStep_Closure)
                  (const Raftoral__Engine__OpenSwiftStep *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__FailedSwiftAttempt_Closure)
+                 (const Raftoral__Engine__FailedSwiftAttempt *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__StepSlotRequest_Closure)
                  (const Raftoral__Engine__StepSlotRequest *message,
                   void *closure_data);
@@ -6922,6 +6970,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__workflow_pause__descri
 extern const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__open_swift_step__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__failed_swift_attempt__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__step_slot_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__swift_pause__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor;

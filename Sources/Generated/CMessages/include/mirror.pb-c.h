@@ -146,10 +146,14 @@ struct  Raftoral__RunBeginning
    * when a call gets its state, the whole run comes again
    */
   Raftoral__RunObjects *objects;
+  /*
+   * may become false with a new epoch
+   */
+  protobuf_c_boolean stores_attempts;
 };
 #define RAFTORAL__RUN_BEGINNING__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_beginning__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, NULL, 0 }
 
 
 /*
@@ -320,10 +324,11 @@ struct  Raftoral__MirroredStep
   uint32_t announcement;
   uint32_t attempt;
   Raftoral__StepSlot *slot;
+  Raftoral__AttemptFailure *failure;
 };
 #define RAFTORAL__MIRRORED_STEP__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__mirrored_step__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, NULL }
+    , 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, NULL, NULL }
 
 
 /*

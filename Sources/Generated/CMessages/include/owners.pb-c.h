@@ -109,10 +109,14 @@ struct  Raftoral__OpenSessionRequest
    * its name and version
    */
   char *sdk;
+  /*
+   * the highest one whose rules for runs the worker knows; 0: level 11
+   */
+  uint32_t protocol_level;
 };
 #define RAFTORAL__OPEN_SESSION_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__open_session_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0, 0, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0, 0, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__OpenSessionResponse

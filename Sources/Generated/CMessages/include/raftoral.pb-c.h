@@ -81,6 +81,8 @@ typedef struct Raftoral__RunObjects Raftoral__RunObjects;
 typedef struct Raftoral__NextRun Raftoral__NextRun;
 typedef struct Raftoral__WorkflowCheckpoint Raftoral__WorkflowCheckpoint;
 typedef struct Raftoral__WorkflowCheckpoint__SearchAttributesEntry Raftoral__WorkflowCheckpoint__SearchAttributesEntry;
+typedef struct Raftoral__AttemptFailure Raftoral__AttemptFailure;
+typedef struct Raftoral__NextStep Raftoral__NextStep;
 typedef struct Raftoral__EmittedBatch Raftoral__EmittedBatch;
 typedef struct Raftoral__StepSlot Raftoral__StepSlot;
 typedef struct Raftoral__CallMarks Raftoral__CallMarks;
@@ -1836,7 +1838,7 @@ struct  Raftoral__WorkflowCheckpoint
    */
   Raftoral__CallMarks *call;
   /*
-   * Not 0: this is no outcome. It announces that `attempt` is about to begin, or with attempt 0 that it has not. The highest one counts.
+   * Not 0: this is no outcome. It announces that `attempt` may begin, and that no later one has begun. The highest one counts.
    */
   uint32_t announcement;
   /*
@@ -1859,10 +1861,61 @@ struct  Raftoral__WorkflowCheckpoint
    * also those that were refused
    */
   uint32_t stream_batch_count;
+  /*
+   * From protocol level 12 on.
+   */
+  /*
+   * only in an announcement: `attempt` has failed, and the step waits for the next one
+   */
+  Raftoral__AttemptFailure *failed_attempt;
+  /*
+   * The step that the code calls when it gets this outcome. The same entry announces its first attempt, unless the run was asked to
+   * cancel, or the position has an outcome already.
+   */
+  Raftoral__NextStep *next_step;
+  /*
+   * the cluster replaces `value` by its time, in milliseconds since 1970
+   */
+  protobuf_c_boolean takes_time;
 };
 #define RAFTORAL__WORKFLOW_CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_checkpoint__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, NULL, 0, 0,NULL, NULL, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, RAFTORAL__CHECKPOINT_KIND__STEP, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, NULL, 0, 0,NULL, NULL, 0, 0, NULL, NULL, 0 }
+
+
+/*
+ * The last failed attempt of a Swift step that has attempts left.
+ */
+struct  Raftoral__AttemptFailure
+{
+  ProtobufCMessage base;
+  uint32_t attempt;
+  char *message;
+  char *error_type;
+  /*
+   * before the next attempt. In a mirror, it becomes 0 when the delay is over
+   */
+  uint64_t delay_milliseconds;
+  /*
+   * of the duration of the step's retry policy, after the delay; 0: it has none
+   */
+  uint64_t remaining_milliseconds;
+};
+#define RAFTORAL__ATTEMPT_FAILURE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__attempt_failure__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+struct  Raftoral__NextStep
+{
+  ProtobufCMessage base;
+  uint32_t position;
+  char *key;
+  Raftoral__CallMarks *call;
+};
+#define RAFTORAL__NEXT_STEP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__next_step__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, NULL }
 
 
 /*
@@ -2541,10 +2594,14 @@ struct  Raftoral__CheckpointSummary
    * of a timer
    */
   int64_t duration_milliseconds;
+  /*
+   * of an open step that waits for its next attempt: the unix time at which that is due
+   */
+  int64_t retry_milliseconds;
 };
 #define RAFTORAL__CHECKPOINT_SUMMARY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__checkpoint_summary__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raftoral__DescribeWorkflowResponse__MemoEntry
@@ -2614,7 +2671,7 @@ struct  Raftoral__DescribeWorkflowResponse
    */
   protobuf_c_boolean names_calls;
   /*
-   * Swift steps without an outcome that have paused, or were announced
+   * Swift steps without an outcome, with their last attempts and failures
    */
   size_t n_open_steps;
   Raftoral__CheckpointSummary **open_steps;
@@ -2643,10 +2700,14 @@ struct  Raftoral__DescribeWorkflowResponse
    * the run that a reset or a repair has made of this one; empty: none
    */
   char *reset_run_uuid;
+  /*
+   * of a Swift run that has the rules of protocol level 12
+   */
+  protobuf_c_boolean stores_attempts;
 };
 #define RAFTORAL__DESCRIBE_WORKFLOW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_workflow_response__descriptor) \
-    , NULL, NULL, NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, NULL, 0, (char *)protobuf_c_empty_string }
+    , NULL, NULL, NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, NULL, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -4890,6 +4951,22 @@ Raftoral__WorkflowCheckpoint *
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
+/* Raftoral__AttemptFailure methods */
+void   raftoral__attempt_failure__init
+                     (Raftoral__AttemptFailure         *message);
+Raftoral__AttemptFailure *
+       raftoral__attempt_failure__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+/* Raftoral__NextStep methods */
+void   raftoral__next_step__init
+                     (Raftoral__NextStep         *message);
+Raftoral__NextStep *
+       raftoral__next_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
 /* Raftoral__EmittedBatch methods */
 void   raftoral__emitted_batch__init
                      (Raftoral__EmittedBatch         *message);
@@ -5948,6 +6025,12 @@ typedef void (*Raftoral__WorkflowCheckpoint__SearchAttributesEntry_Closure)
 typedef void (*Raftoral__WorkflowCheckpoint_Closure)
                  (const Raftoral__WorkflowCheckpoint *message,
                   void *closure_data);
+typedef void (*Raftoral__AttemptFailure_Closure)
+                 (const Raftoral__AttemptFailure *message,
+                  void *closure_data);
+typedef void (*Raftoral__NextStep_Closure)
+                 (const Raftoral__NextStep *message,
+                  void *closure_data);
 typedef void (*Raftoral__EmittedBatch_Closure)
                  (const Raftoral__EmittedBatch *message,
                   void *closure_data);
@@ -6721,6 +6804,8 @@ extern const ProtobufCMessageDescriptor raftoral__run_objects__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__next_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__search_attributes_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__attempt_failure__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__next_step__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__emitted_batch__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__step_slot__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__call_marks__descriptor;

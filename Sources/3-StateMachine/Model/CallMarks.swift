@@ -59,7 +59,7 @@ extension CallMarks {
     package var text: String { isEmpty ? "" : "\(anchor)-\(traitBits)-\(keyNumber)" }
 }
 
-/// A step without an outcome that the cluster knows: it has paused, its owner has announced it, or it has asked for a slot.
+/// A step without an outcome that the cluster knows: its owner has announced it, it has paused, or it has asked for a slot.
 package struct OpenStep: Equatable, Sendable {
     package let name: String
     package let call: CallMarks
@@ -74,7 +74,7 @@ package struct OpenStep: Equatable, Sendable {
     package var failure: AttemptFailure?
 
     /// The cluster keeps the time until the next attempt.
-    package var isDelayed: Bool { failure?.delayMilliseconds ?? 0 > 0 }
+    package var isDelayed: Bool { failure?.dueMilliseconds ?? 0 > 0 }
 
     package init(name: String, call: CallMarks, index: LogIndex) {
         self.name = name

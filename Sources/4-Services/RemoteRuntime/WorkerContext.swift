@@ -72,6 +72,6 @@ final class WorkerContext {
             namespace: namespace, key: key(of: shard), workflows: registry.codes,
             leaseMilliseconds: options.leaseMilliseconds, runCountMax: UInt32(runCountMax),
             byteCountMax: UInt64(byteCountMax), heldRunIDs: held, identity: options.identity, host: options.host,
-            processID: options.processID, sdk: "raftoral-swift \(Version.text)")
+            processID: options.processID, sdk: "raftoral-swift \(Version.text)", protocolLevel: Version.protocolLevel)
     }
 }

@@ -27,7 +27,7 @@ extension RunExecution {
         guard run.format.endsSafely, kind != .timer, !kind.isMessage else { return }
         if kind != .child {
             openWork.acts.insert(position)
-        } else if isRecorded(position) || !isBeforeCancellation || CancellationShield.isActive {
+        } else if run.hasRecord(at: position) || !isBeforeCancellation || CancellationShield.isActive {
             openWork.children.insert(position)
         }
     }

@@ -11,8 +11,8 @@ extension WorkflowContext {
     /// }
     /// ```
     ///
-    /// False for a run that may have passed this place with the old code, true for all others. A run gets the same answer whenever it
-    /// asks for the same `id`.
+    /// False only if the history shows that the run has passed this place with the old code. No failure or restart changes that. A run
+    /// gets the same answer whenever it asks for the same `id`.
     public func patched(_ id: String) throws -> Bool {
         try isPatched(Patch(id: id, isDeprecated: false))
     }
@@ -64,7 +64,6 @@ extension RunExecution {
         let name = UTF8Key(patch.id)
         if let answer = patches.answers[name] { return answer }
         let isRecorded = calls.claimRecorded(patch)
-        // In the last case the old code may have begun a step here, which has to run again with its key.
         let isOld = !isRecorded && mayHavePassedHere
         patches.answers[name] = !isOld
         if isRecorded || isOld { return isRecorded }
@@ -73,7 +72,7 @@ extension RunExecution {
         let marker = Command.Checkpoint(
             run: id, epoch: epoch, position: claim.position, kind: .sideEffect, key: claim.key, value: .null,
             call: claim.marks)
-        propose(marker: .checkpoint(marker), of: claim)
+        if !isCheck { propose(marker: .checkpoint(marker), of: claim) }
         return true
     }
 }

@@ -65,6 +65,9 @@ extension RunExecution {
             case .checkpoint(var checkpoint):
                 checkpoint.value = try checkpoint.value.map(codec.stored)
                 checkpoint.failure = try stored(failure: checkpoint.failure)
+                if let message = checkpoint.failedAttempt?.message {
+                    checkpoint.failedAttempt?.message = try stored(failure: message)
+                }
                 return .checkpoint(checkpoint)
             case .delegation(var delegation):
                 delegation.input = try delegation.input.map(codec.stored)

@@ -8,6 +8,7 @@ extension RunExecution {
         executor.execution = nil
         didEndTask()
         if case .failure(let error) = outcome, let flaw = flaw(of: error) { stall(flaw, of: "the run's error") }
+        sendEarlyOutcome()
         guard mayEnd() else { return }
         switch outcome {
         case .success(let payload):

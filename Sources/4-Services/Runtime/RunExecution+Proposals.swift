@@ -9,6 +9,8 @@ extension RunExecution {
         case again
     }
 
+    typealias Settle = (RunExecution, ProposalOutcome) -> Verdict
+
     /// Proposes until something is recorded at `position`, by this command or another, or the run is lost.
     func propose(_ plain: Command, at position: UInt32) {
         if calls.gate?.keeps(plain, at: position) == true { return }
@@ -28,14 +30,17 @@ extension RunExecution {
         }
     }
 
-    func propose(
-        _ command: Command, failures: Int = 0, _ settle: @escaping (RunExecution, ProposalOutcome) -> Verdict
-    ) {
+    func propose(_ command: Command, _ settle: @escaping Settle) {
+        if earlyOutcome == nil || !holds(command, settle) { submit(command, settle) }
+    }
+
+    /// As `propose(_:_:)`, without waiting for an early outcome.
+    func submit(_ command: Command, failures: Int = 0, _ settle: @escaping Settle) {
         if run.isPaused, case .end = command {
             pause.heldEnd = command
             return
         }
-        if hasStore, uploadsValues(of: command, then: { [self] in propose($0, settle) }) { return }
+        if hasStore, uploadsValues(of: command, then: { [self] in submit($0, settle) }) { return }
         let workCount = if case .checkpoint = command { 1 } else { 0 }
         unfinishedWorkCount += workCount
         runtime.propose(command) { [self] outcome in
@@ -48,7 +53,7 @@ extension RunExecution {
                     reached("a Swift command with an unknown fate turns out to be applied")
                     return execution.recordEvent(at: position)
                 }
-                execution.propose(command, failures: failures + 1, settle)
+                execution.submit(command, failures: failures + 1, settle)
             }
         }
     }

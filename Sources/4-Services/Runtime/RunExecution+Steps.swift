@@ -14,6 +14,8 @@ struct AttemptSeries {
     var durationMax: Nanoseconds?
     var beginning: Nanoseconds
     var token: StepAttempt
+    /// The cluster learns of each attempt before it begins, and keeps its failure and its delay.
+    var isStored = false
     /// The cluster has to know that it has begun, so that a repair asks for consent.
     var isSingleAttempt = false
     /// It is a single attempt that no new owner may repeat.
@@ -35,6 +37,18 @@ struct AttemptSeries {
                 onMaxAttempts: OnMaxAttempts.pause.rawValue, formerAttemptCount: formerCount, errorType: errorType,
                 isSingleAttempt: true))
     }
+
+    var lostSingleAttempt: StepOutcome {
+        reached("a single attempt of a Swift step has lost its node")
+        return inDoubt(StepPause.interruptedType, "its node was lost or stopped during its single attempt")
+    }
+
+    func exhaustion(errorType: String, isTimeout: Bool = false, remaining: Nanoseconds?) -> StepExhaustion {
+        StepExhaustion(
+            onMaxAttempts: choice.rawValue, formerAttemptCount: formerCount, errorType: errorType, isTimeout: isTimeout,
+            isSingleAttempt: retry.attemptCountMax <= 1,
+            remainingMilliseconds: remaining.map { max(1, $0 / 1_000_000) } ?? 0)
+    }
 }
 
 // The attempts of a step.
@@ -47,9 +61,10 @@ extension RunExecution {
         _ perform: StepBody
     ) async throws -> StepOutcome {
         var series = makeSeries(of: claim, retry, isStep: isStep, isBound: isBound)
-        if series.runsOnce, run.openSteps[claim.position]?.attempt == series.token.attempt {
-            reached("a single attempt of a Swift step has lost its node")
-            return series.inDoubt(StepPause.interruptedType, "its node was lost or stopped during its single attempt")
+        if series.isStored, !run.openSteps.isEmpty {
+            if let outcome = try await resume(&series) { return outcome }
+        } else if series.runsOnce, run.openSteps[claim.position]?.attempt == series.token.attempt {
+            return series.lostSingleAttempt
         }
         if isStep, retry.attemptCountMax <= 1, runtime.awaitsRelease(id) {
             return series.inDoubt(StepPause.restoredType, StepPause.restoredFailure)
@@ -93,22 +108,14 @@ extension RunExecution {
             } catch {
                 lastError = error
                 if let outcome = try outcome(of: series, after: error) { return outcome }
-                giveBackSlot(of: &series)
-                // Each report is an entry of the log, so they become rare.
-                if series.count >= 2, series.count.nonzeroBitCount == 1 {
-                    let trouble = RunTrouble(
-                        step: claim.key.isEmpty ? "step" : claim.key, failureCount: series.token.attempt,
-                        errorType: "\(type(of: error))",
-                        message: encodesFailures ? EncodedFailure.placeholder : describe(error))
-                    report(trouble, at: claim.position)
-                    isReported = true
-                }
                 openBodyCount -= 1
                 defer { openBodyCount += 1 }
-                let wait = makeDelayID()
-                if !WorkflowSaga.isUndoing, !CancellationShield.isActive { backoffWaits.insert(wait) }
-                defer { backoffWaits.remove(wait) }
-                try await delay(retry.backoff(after: series.count, error), as: wait)
+                if series.isStored {
+                    try await store(error, of: &series)
+                    try await waitForNextAttempt(at: claim.position)
+                } else {
+                    try await backOffInMemory(after: error, &series, isReported: &isReported)
+                }
                 if isCallerCancelled {
                     return StepOutcome(failure: runtime.bounded(describe(error)), attempt: series.token.attempt)
                 }
@@ -116,6 +123,26 @@ extension RunExecution {
                 series.claim.mayHaveBegun = false
             }
         }
+    }
+
+    /// For a run that does not store its attempts.
+    private func backOffInMemory(after error: any Error, _ series: inout AttemptSeries, isReported: inout Bool)
+        async throws
+    {
+        giveBackSlot(of: &series)
+        // Each report is an entry of the log, so they become rare.
+        if series.count >= 2, series.count.nonzeroBitCount == 1 {
+            let trouble = RunTrouble(
+                step: series.claim.key.isEmpty ? "step" : series.claim.key, failureCount: series.token.attempt,
+                errorType: "\(type(of: error))",
+                message: encodesFailures ? EncodedFailure.placeholder : describe(error))
+            report(trouble, at: series.claim.position)
+            isReported = true
+        }
+        let wait = makeDelayID()
+        if !WorkflowSaga.isUndoing, !CancellationShield.isActive { backoffWaits.insert(wait) }
+        defer { backoffWaits.remove(wait) }
+        try await delay(series.retry.backoff(after: series.count, error), as: wait)
     }
 
     private func makeSeries(of claim: Claim, _ retry: RetryPolicy, isStep: Bool, isBound: Bool) -> AttemptSeries {
@@ -134,6 +161,7 @@ extension RunExecution {
             return series
         }
         lastStep = (claim.position, series.token.keyNumber)
+        series.isStored = run.format.storesAttempts
         guard retry.attemptCountMax <= 1 else { return series }
         series.isSingleAttempt = true
         series.claim.marks?.traits.insert(.runsOnce)
@@ -157,7 +185,9 @@ extension RunExecution {
 
     private func attempt(_ series: AttemptSeries, _ token: StepAttempt, _ perform: StepBody) async throws -> Payload {
         let claim = series.claim
-        if series.isSingleAttempt || claim.needsAnnouncement && run.openSteps[claim.position] == nil {
+        if series.isStored {
+            try await store(attempt: token.attempt, of: claim)
+        } else if series.isSingleAttempt || claim.needsAnnouncement && run.openSteps[claim.position] == nil {
             guard admitsAttempt else { throw AttemptPostponed() }
             if !claim.mayHaveBegun { try Task.checkCancellation() }
             try await announce(claim, attempt: token.attempt)
@@ -168,8 +198,8 @@ extension RunExecution {
         do {
             guard branches.hasForked, needsResult else { return try await perform(token) }
             return try await shielded(perform, token, mayHaveBegun: claim.mayHaveBegun)
-        } catch let error as AttemptPostponed where series.isSingleAttempt {
-            try await announce(claim, attempt: 0)
+        } catch let error as AttemptPostponed where series.isStored || series.isSingleAttempt {
+            try await announce(claim, attempt: series.isStored ? token.attempt - 1 : 0)
             throw error
         }
     }
@@ -197,11 +227,8 @@ extension RunExecution {
             return remaining.map { series.retry.backoff(after: series.count, error) >= $0 } == true ? outcome : nil
         }
         guard series.isStep, remaining != 0 else { return outcome }
-        outcome.exhaustion = StepExhaustion(
-            onMaxAttempts: series.choice.rawValue, formerAttemptCount: series.formerCount,
-            errorType: runtime.bounded("\(type(of: error))"), isTimeout: error is StepTimedOut,
-            isSingleAttempt: series.retry.attemptCountMax <= 1,
-            remainingMilliseconds: remaining.map { max(1, $0 / 1_000_000) } ?? 0)
+        outcome.exhaustion = series.exhaustion(
+            errorType: runtime.bounded("\(type(of: error))"), isTimeout: error is StepTimedOut, remaining: remaining)
         return outcome
     }
 

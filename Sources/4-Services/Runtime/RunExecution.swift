@@ -100,7 +100,8 @@ final class RunExecution {
     /// Of the values that the function has received, as they are stored.
     var deliveredByteCount = 0
     /// The newest entry whose record the function has received.
-    private(set) var deliveredIndex: LogIndex = 0
+    var deliveredIndex: LogIndex = 0
+    var earlyOutcome: EarlyOutcome?
     /// An earlier execution may have had other code, and have received the records up to this entry. Nil: there was none.
     let executedIndex: LogIndex?
     var patches = Patches()
@@ -194,6 +195,7 @@ final class RunExecution {
         for retry in retries.keys.ordered() { retries[retry]?.cancel() }
         retries.removeAll()
         stopTransfers()
+        endEarlyOutcome()
         cancelTasks()
     }
 
@@ -211,6 +213,12 @@ final class RunExecution {
     var isCheck: Bool { runtime.onRest != nil }
     var hasRecordedItsSteps: Bool { unfinishedWorkCount == 0 && retries.isEmpty }
     var hasWaits: Bool { !waits.isEmpty }
+    /// The calling task is the only one that can advance, and the code has received all that is recorded.
+    var hasNothingElseToDo: Bool {
+        waits.isEmpty && deliveries.isEmpty && openBodyCount == 0 && hasRecordedItsSteps && markers.areRecorded
+            && calls.gate == nil && branches.turns?.precedes(LogIndex(.max)) != true
+            && !executor.scheduler.hasItems(executor)
+    }
 
     /// A replay that checks the code does nothing that is not recorded: it waits for it, and it never comes.
     func isRecorded(_ position: UInt32) -> Bool { run.hasRecord(at: position) || isCheck }
@@ -318,6 +326,7 @@ final class RunExecution {
 
     /// A record has appeared: its waiter, if there is one, gets it when its turn comes.
     func recordEvent(at position: UInt32) {
+        if earlyOutcome != nil { followEarlyOutcome(at: position) }
         if !withdrawalWaits.isEmpty { wakeWithdrawals() }
         if !markers.areRecorded { followMarkers(at: position) }
         switch waits[WaitID(position)] {
@@ -339,7 +348,8 @@ final class RunExecution {
 
     /// Tells the run's tasks, which are at rest, the next record. False when there is none to tell.
     func deliverNext() -> Bool {
-        guard !run.isPaused, !largeValues.isLoading else { return false }
+        sendEarlyOutcome()
+        guard earlyOutcome == nil, !run.isPaused, !largeValues.isLoading else { return false }
         while !isContinuing, !isAway, let next = deliveries.first, calls.gate?.delays(next.index) != true,
             turns?.precedes(next.index) != true
         {
@@ -408,7 +418,7 @@ final class RunExecution {
         guard isRunning, !waits.isEmpty, openBodyCount == 0, retries.isEmpty, !openWork.cancelsChildren else {
             return false
         }
-        guard largeValues.isIdle else { return false }
+        guard largeValues.isIdle, earlyOutcome == nil else { return false }
         if isContinuing { return unfinishedWorkCount == 0 && executor.scheduler.isIdle(executor) }
         guard deliveries.isEmpty else { return false }
         guard calls.gate?.isWaiting != true, run.admittedUpdates.isEmpty, markers.areRecorded else { return false }
@@ -418,7 +428,8 @@ final class RunExecution {
             && waits.keys.allSatisfy { wait in
                 wait.position.map {
                     messageWaits.heldTimers.contains($0)
-                        || run.record(at: $0)?.isPending ?? (isPaused(at: $0) || awaitsSlot(at: $0))
+                        || run.record(at: $0)?.isPending
+                            ?? (isPaused(at: $0) || awaitsSlot(at: $0) || run.openSteps[$0]?.isDelayed == true)
                 } ?? true
             }
     }

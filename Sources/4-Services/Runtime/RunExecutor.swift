@@ -126,6 +126,8 @@ final class RunScheduler: @unchecked Sendable {
         if isFirst { schedulePump() }
     }
 
+    func hasItems(_ executor: RunExecutor) -> Bool { lock.withLock { !executor.items.isEmpty } }
+
     /// True when nothing is under way in the run's tasks.
     func isIdle(_ executor: RunExecutor) -> Bool {
         lock.lock()
@@ -202,6 +204,7 @@ final class RunScheduler: @unchecked Sendable {
                 budget -= 1
                 switch item {
                 case .job(let job, let owner, let isForeign):
+                    if isForeign, executor.execution?.holds(foreign: item) == true { continue }
                     if executor.execution?.turns?.holds(item) == true { continue }
                     executor.execution?.willRun(owner, isForeign: isForeign)
                     job.runSynchronously(on: executor.asUnownedTaskExecutor())

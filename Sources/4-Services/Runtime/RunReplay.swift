@@ -49,6 +49,7 @@ package final class RunReplay: FunctionRuns {
             node: Self.owner, incarnation: Self.incarnation, runs: self, registry: registry, executor: loop,
             clock: clock, random: SeededRandom(seed: 1)
         ) { [weak self] command, _ in self?.heard(command) }
+        runtime.checksEndedRun = status != .running
         runtime.onRest = { [weak self] in self?.rested($0) }
         // A check has no other trouble than a large value that does not come.
         runtime.onTrouble = { [weak self] _, _, trouble in trouble.map { self?.end(.diverges($0.message)) } }

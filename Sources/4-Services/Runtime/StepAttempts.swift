@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralModel
 
-/// How often and at what pace a step is tried. The waits between attempts are not durable: a new owner begins with the first attempt.
+/// How often and at what pace a step is tried. Attempts and delays outlast the run's owner, and an attempt that is lost with it counts.
 public struct RetryPolicy: Equatable, Sendable {
     public var attemptCountMax: UInt32
     /// Before the second attempt.
@@ -9,7 +9,8 @@ public struct RetryPolicy: Equatable, Sendable {
     /// By which each pause is longer than the one before.
     public var backoffFactor: Double
     public var backoffMax: Duration
-    /// No attempt begins later than this after the first one. Nil: only their number counts.
+    /// No attempt begins later than this after the first one, apart from the time in which the run has no owner. Nil: only their
+    /// number counts.
     public var durationMax: Duration?
     /// Nil: the workflow chooses.
     private(set) var choice: OnMaxAttempts?
@@ -107,7 +108,7 @@ public typealias StepToken = String
 extension String {
     /// In the body of the step that has this key: the number of its attempt. 0 anywhere else.
     ///
-    /// A new owner begins with 1 again. After a pause, the numbers continue from the attempts before it.
+    /// The numbers continue after a pause, and with a new owner.
     public var attempt: UInt32 { StepAttempt.current.flatMap { $0.key == self ? $0.attempt : nil } ?? 0 }
 }
 
@@ -118,7 +119,7 @@ package struct StepAttempt: Sendable {
     let keyNumber: UInt64
     package let position: UInt32
     package let epoch: Epoch
-    /// From 1 in each epoch. After a pause, the numbers continue from the attempts before it.
+    /// From 1, and in a run that does not store its attempts from 1 in each epoch. After a pause, the numbers continue from the attempts before it.
     package var attempt: UInt32
     /// Nil for a value that is computed once.
     var stream: StepStream?

@@ -12,6 +12,8 @@ struct StepOutcome {
     var isFinal = false
     var wasCancelled = false
     var searchAttributes: [String: Payload] = [:]
+    /// The cluster records its own time instead of the value.
+    var takesTime = false
 }
 
 // How a step gets its record, and its pause when its attempts are used up. The code sees nothing of a pause: it gets the step's
@@ -24,26 +26,25 @@ extension RunExecution {
 
     func isPaused(at position: UInt32) -> Bool { run.pauses[position]?.isRetried == false }
 
-    /// Returns when the position has a record, or one is being proposed.
+    /// Returns when the position has a record, or one is being proposed. The result is that record if the code may have it early.
     func proposeOutcome(
         of first: Claim, _ kind: HistoryEventKind, outlastsTask: Bool, isBound: Bool, undoneKey: String,
         _ produce: (RunExecution, Claim) async throws -> StepOutcome
-    ) async throws {
+    ) async throws -> HistoryEvent? {
         var claim = first
         let position = claim.position
-        func submit(_ outcome: StepOutcome) {
+        func checkpoint(of outcome: StepOutcome) -> Command.Checkpoint {
             var marks = claim.hasMarks ? run.openSteps[position]?.call ?? claim.marks : nil
             marks?.traits.formUnion(calls.traits)
             if outcome.wasCancelled { marks?.traits.insert(.wasCancelled) }
             let stream = streamSenders[position]
-            let checkpoint = Command.Checkpoint(
+            return Command.Checkpoint(
                 run: id, epoch: epoch, position: position, kind: CheckpointKind(kind), key: claim.key,
                 value: outcome.value, failure: outcome.failure, attempt: outcome.attempt,
                 begunCount: outcome.failure.isEmpty ? 0 : calls.nextPosition, exhaustion: outcome.exhaustion,
                 isFinal: outcome.isFinal, undoneKey: undoneKey,
                 call: marks, searchAttributes: outcome.searchAttributes, streamSerial: stream?.serial ?? 0,
-                streamBatchCount: stream?.batchCount ?? 0)
-            propose(.checkpoint(checkpoint), at: position)
+                streamBatchCount: stream?.batchCount ?? 0, takesTime: outcome.takesTime)
         }
         var last = run.pauses[position].map { StepOutcome(failure: $0.failure, attempt: $0.attemptCount) }
         var errorType = run.pauses[position]?.errorType
@@ -57,7 +58,8 @@ extension RunExecution {
                 if isInDoubt, !isBound, claim.hasMarks { claim.mayHaveBegun = true }
                 guard try await waitForRetry(of: claim, after: last.attempt) else {
                     last.wasCancelled = Task.isCancelled
-                    return isRecorded(position) ? () : submit(last)
+                    if !isRecorded(position) { propose(.checkpoint(checkpoint(of: last)), at: position) }
+                    return nil
                 }
             }
             // Without a record, a saga could not rely on the step's end, and a replay would run it again.
@@ -67,11 +69,14 @@ extension RunExecution {
             if claim.mayHaveBegun || kind == .answer || !(needsRecord && Task.isCancelled) {
                 do { outcome = try await produce(self, claim) } catch {
                     guard needsRecord, error is CancellationError else { throw error }
+                    outcome.attempt = max(outcome.attempt, run.openSteps[position]?.attempt ?? 0)
                 }
             }
             guard isRunning, needsRecord || !Task.isCancelled else { throw CancellationError() }
-            submit(outcome)
-            guard let exhaustion = outcome.exhaustion else { return }
+            let checkpoint = checkpoint(of: outcome)
+            if let record = deliverEarly(checkpoint) { return record }
+            propose(.checkpoint(checkpoint), at: position)
+            guard let exhaustion = outcome.exhaustion else { return nil }
             last = StepOutcome(failure: outcome.failure, attempt: outcome.attempt)
             errorType = exhaustion.errorType
             claim.mayHaveBegun = false
@@ -93,24 +98,6 @@ extension RunExecution {
             try? await waitForChange(as: WaitID(position), outlastsTask: claim.mayHaveBegun)
         }
         throw CancellationError()
-    }
-
-    /// Returns when the cluster knows that this attempt may begin, or with 0 that none has begun.
-    func announce(_ claim: Claim, attempt: UInt32) async throws {
-        let number = (run.openSteps[claim.position]?.announcement ?? 0) &+ 1
-        let command = Command.Checkpoint(
-            run: id, epoch: epoch, position: claim.position, kind: .step, key: claim.key, attempt: attempt,
-            call: claim.marks, announcement: number)
-        func isApplied() -> Bool { run.openSteps[claim.position]?.announcement ?? 0 >= number }
-        propose(.checkpoint(command)) { execution, result in
-            execution.wake(WaitID(claim.position))
-            return isApplied() ? .settled : execution.judge(result)
-        }
-        while !isApplied() {
-            // An earlier execution in this epoch has ended the step.
-            if isRecorded(claim.position) { throw CancellationError() }
-            try await waitForChange(as: WaitID(claim.position), outlastsTask: true)
-        }
     }
 }
 

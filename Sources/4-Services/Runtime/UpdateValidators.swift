@@ -37,7 +37,7 @@ extension RunExecution {
 
     /// Proposes a verdict on each admitted update. Precondition: the code is at rest.
     func validateUpdates() {
-        while isRunning, !run.isPaused, markers.areRecorded, !largeValues.isLoading,
+        while isRunning, !run.isPaused, markers.areRecorded, earlyOutcome == nil, !largeValues.isLoading,
             let update = validators.unchecked.first, let input = loaded(update)
         {
             validators.unchecked.removeFirst()

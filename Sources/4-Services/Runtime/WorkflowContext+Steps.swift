@@ -19,8 +19,8 @@ extension WorkflowContext {
     /// - Parameters:
     ///   - name: what the step does.
     ///   - id: what it is about. A run stalls if it repeats a name without ids, repeats a name and an id, or uses a name with and
-    ///     without one. The key follows from both, so a changed id is a new step, which acts again. The id's description has to be the
-    ///     same in each replay. No codec transforms it.
+    ///     without one. The key follows from both, and a changed id stalls the run. The id's description has to be the same in each
+    ///     replay. No codec transforms it.
     ///   - timeout: for each attempt, without its wait for a thread. The attempt then fails with `StepTimedOut`, and its task is
     ///     cancelled. A body that ignores that may still run when the next attempt begins. Nil: there is none.
     ///   - retry: how often and at what pace the step is tried.

@@ -112,7 +112,7 @@ public class WorkflowContext: @unchecked Sendable {
         return try await computed(call) { value }
     }
 
-    /// The time when it was first asked for, by the clock of the node that executed the run then.
+    /// The time when it was first asked for, by the cluster's clock, which waits follow, too.
     @concurrent
     public func now() async throws -> Date {
         try await time(id: nil)
@@ -120,7 +120,12 @@ public class WorkflowContext: @unchecked Sendable {
 
     func time(id: String?) async throws -> Date {
         let call = Call(.sideEffect, "now", id: id, isUnique: id != nil)
-        let milliseconds = try await computed(call) { [execution] in execution.value.runtime.clock.wallMilliseconds }
+        let record = try await record(of: call) { execution, _ in
+            // Below protocol level 12, the cluster records the owner's time.
+            let own = Payload(data: Array(String(execution.runtime.clock.wallMilliseconds).utf8))
+            return StepOutcome(value: own, attempt: 1, takesTime: true)
+        }
+        let milliseconds: Int64 = try value(of: record)
         return Date(timeIntervalSince1970: Double(milliseconds) / 1000)
     }
 
@@ -146,6 +151,13 @@ public class WorkflowContext: @unchecked Sendable {
             return UUID(uuid: bytes)
         }
     }
+
+    /// Lets a run finish that has stalled because an unsorted loop visits its items in another order than before.
+    ///
+    /// Call it at the beginning of `run`, sort the loop, and remove the call when those runs have ended. A step with a new id may then
+    /// begin before the code has reached all recorded ones. So a changed id acts again, and a loop that leaves at its first success
+    /// can succeed with a second item.
+    public func allowNewOrder() { ownExecution?.calls.keepsOrder = false }
 
     /// True while the code repeats what it did in an earlier execution. False in the bodies of steps, which are not repeated.
     public var isReplaying: Bool { ownExecution?.calls.isReplaying ?? false }

@@ -93,6 +93,8 @@ public final class WorkflowRuntime {
     package var isBarred: (WorkflowRun) -> Bool = { _ in false }
     /// Set: the code is only checked against what is recorded. Hears of each rest of an execution.
     var onRest: ((RunExecution) -> Void)?
+    /// The checked run has ended, so it has passed every place of its code.
+    var checksEndedRun = false
     /// Hears of each value that the code hands to others, and of what it is for. Only tests listen.
     var onValue: ((RunExecution, Any, _ title: String) -> Void)?
     /// Only a test cluster has one.
@@ -325,7 +327,8 @@ public final class WorkflowRuntime {
             guard let definition = registry.definition(type: run.type, version: run.version) else {
                 unregistered.insert(run, in: namespaceOfRun(id))
                 giveBackSlots(of: run)
-                let isUnexecuted = !mayHaveExecuted(run) && run.records.isEmpty && run.openSteps.isEmpty
+                let isUnexecuted =
+                    (run.format.storesAttempts || !mayHaveExecuted(run)) && run.records.isEmpty && run.openSteps.isEmpty
                 if let reason = waitingReason(of: id) { leave(run, because: reason, isUnexecuted: isUnexecuted) }
                 continue
             }
@@ -430,6 +433,12 @@ public final class WorkflowRuntime {
         guard executions[execution.id] === execution else { return }
         drop(execution.id)
         startQueued()
+    }
+
+    /// The execution has taken another way than the history, and nothing has come of that.
+    func replay(_ execution: RunExecution) {
+        enqueue(execution.id)
+        lost(execution)
     }
 
     func rested(_ execution: RunExecution) {

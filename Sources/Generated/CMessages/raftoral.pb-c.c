@@ -8245,7 +8245,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor =
   (ProtobufCMessageInit) raftoral__workflow_checkpoint__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__attempt_failure__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__attempt_failure__field_descriptors[6] =
 {
   {
     "attempt",
@@ -8307,10 +8307,23 @@ static const ProtobufCFieldDescriptor raftoral__attempt_failure__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "due_milliseconds",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__AttemptFailure, due_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__attempt_failure__field_indices_by_name[] = {
   0,   /* field[0] = attempt */
   3,   /* field[3] = delay_milliseconds */
+  5,   /* field[5] = due_milliseconds */
   2,   /* field[2] = error_type */
   1,   /* field[1] = message */
   4,   /* field[4] = remaining_milliseconds */
@@ -8318,7 +8331,7 @@ static const unsigned raftoral__attempt_failure__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__attempt_failure__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__attempt_failure__descriptor =
 {
@@ -8328,7 +8341,7 @@ const ProtobufCMessageDescriptor raftoral__attempt_failure__descriptor =
   "Raftoral__AttemptFailure",
   "raftoral",
   sizeof(Raftoral__AttemptFailure),
-  5,
+  6,
   raftoral__attempt_failure__field_descriptors,
   raftoral__attempt_failure__field_indices_by_name,
   1,  raftoral__attempt_failure__number_ranges,

@@ -743,17 +743,20 @@ public struct AttemptFailure: WireMessage {
     public var attempt: UInt32
     public var message: String
     public var errorType: String
-    /// Before the next attempt. In a mirror, it becomes 0 when the delay is over.
+    /// Before the next attempt. Only a command has it.
     public var delayMilliseconds: UInt64
     /// Of the duration of the step's retry policy, after the delay; 0: it has none.
     public var remainingMilliseconds: UInt64
+    /// The end of the delay. Only the cluster sets it, and clears it at that time.
+    public var dueMilliseconds: Int64
 
-    public init(attempt: UInt32 = 0, message: String = "", errorType: String = "", delayMilliseconds: UInt64 = 0, remainingMilliseconds: UInt64 = 0) {
+    public init(attempt: UInt32 = 0, message: String = "", errorType: String = "", delayMilliseconds: UInt64 = 0, remainingMilliseconds: UInt64 = 0, dueMilliseconds: Int64 = 0) {
         self.attempt = attempt
         self.message = message
         self.errorType = errorType
         self.delayMilliseconds = delayMilliseconds
         self.remainingMilliseconds = remainingMilliseconds
+        self.dueMilliseconds = dueMilliseconds
     }
 }
 
@@ -776,11 +779,13 @@ extension AttemptFailure: ProtobufMessage {
             message: try FieldReader.text(raw.pointee.message, "raftoral.AttemptFailure.message"),
             errorType: try FieldReader.text(raw.pointee.error_type, "raftoral.AttemptFailure.error_type"),
             delayMilliseconds: raw.pointee.delay_milliseconds,
-            remainingMilliseconds: raw.pointee.remaining_milliseconds)
+            remainingMilliseconds: raw.pointee.remaining_milliseconds,
+            dueMilliseconds: raw.pointee.due_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.dueMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.dueMilliseconds)) }
         if self.remainingMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.remainingMilliseconds)) }
         if self.delayMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.delayMilliseconds)) }
         if !self.errorType.isEmpty { writer.text(3, self.errorType) }

@@ -87,6 +87,7 @@ extension TestCluster {
         for record in run.records { copy.insert(record) }
         copy.namesCalls = run.namesCalls
         copy.followsContract = run.followsContract
+        copy.storesAttempts = run.storesAttempts
         copy.openSteps = run.openSteps
         copy.cancelIndex = run.cancelIndex
         let replay = RunReplay(copy, status: run.status, with: code, on: loop, clock)

@@ -96,6 +96,7 @@ final class MirrorTests: XCTestCase {
         run.hasUniqueKeys = true
         run.namesCalls = true
         run.followsContract = true
+        run.storesAttempts = true
         run.unexecutedEpoch = 2
         run.objects = RunObjects(keys: "k")
         run.openSteps[5] = step

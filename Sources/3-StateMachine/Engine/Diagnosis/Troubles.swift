@@ -89,7 +89,7 @@ package struct TroublePart: RunPart {
                 message: stalled.shortened(to: Trouble.messageByteCountMax))
         }
         guard
-            let trouble = run.state.trouble
+            let trouble = run.state.trouble ?? run.swift.troubleOfSteps
                 ?? (run.workflowTask.isFailing ? Trouble(count: run.workflowTask.nextAttempt - 1) : nil),
             trouble.persists || run.isSwiftWorkflow || keepsCancellationOut
         else { return nil }

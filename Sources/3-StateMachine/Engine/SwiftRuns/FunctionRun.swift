@@ -22,6 +22,7 @@ package struct SwiftPart: RunPart {
         var requeuedSteps: [UInt32] = []
         /// Of the open steps. Each entry measures its run, which may have thousands.
         var openByteCount = 0
+        var failures = StepFailures()
     }
 
     func didFetch() { run.swiftMemory.owner = activeOwner }

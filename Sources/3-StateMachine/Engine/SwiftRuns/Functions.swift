@@ -22,11 +22,9 @@ struct SwiftCommands {
             function.mark(&record, with: checkpoint.call)
             if let slot = checkpoint.slot { return try take(slot, for: record, in: run, function, &change) }
             if function.namesCalls, checkpoint.announcement > 0 {
-                if try function.known(record) != nil { return .alreadyRecorded }
-                try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
-                engine.update(run, &change) { run, _ in run.swift.open(record, announcement: checkpoint.announcement) }
-                return .recorded
+                return try announce(record, by: checkpoint, in: run, function, &change)
             }
+            if checkpoint.takesTime { record.value = Payload(data: Array(String(change.now).utf8)) }
             guard checkpoint.value != nil || !checkpoint.failure.isEmpty else {
                 throw .invalid("the checkpoint has neither a value nor a failure")
             }
@@ -44,8 +42,10 @@ struct SwiftCommands {
                 if let result = try pause(record, after: exhaustion, in: run, function, &change) { return result }
                 record.hasUsedUpAttempts = true
             }
+            let next = step(after: checkpoint, in: run, function, change)
             let known = try self.record(record, in: run, function, &change) {
                 $0.swift.endStream(of: checkpoint, $1)
+                if let next { $0.swift.open(next, announcement: 1) }
             }
             return known == nil ? .recorded : .alreadyRecorded
         case .emittedBatch(let batch):

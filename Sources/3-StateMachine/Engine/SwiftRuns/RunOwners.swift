@@ -25,7 +25,7 @@ extension SwiftPart {
 
     /// An event, a retry, a slot or an update that has come since the owner saw the function wait makes this void.
     func park(at eventCount: Int64) -> ExecutionResult {
-        if eventCount == run.history.count, !hasRetriedStep, !holdsStepSlot, !run.updates.areWaiting {
+        if eventCount == run.history.count, !hasRetriedStep, !holdsStepSlot, !hasDueAttempt, !run.updates.areWaiting {
             run.state.function?.parkedEventCount = eventCount
         }
         return .done

@@ -59,6 +59,12 @@ extension SwiftPart {
             && run.namespace?.slotCounts.waitingSteps[UTF8Key(asked.queue)] == nil
         let wanted = Slot(queue: asked.queue, key: run.slot.stepKey)
         if isFirst, !run.isPaused, let slot = try? run.slot.attemptSlot(wanted) {
+            // The owner is waiting for this entry, so it also announces the attempt, and the queue costs no further commit.
+            if let function = run.function, function.storesAttempts, asked.attempt > openSteps[index].attempt,
+                function.openSteps[position]?.call.traits.contains(.runsOnce) == false
+            {
+                run.state.openSwiftSteps[index].attempt = asked.attempt
+            }
             grant(slot, at: index, change)
         } else {
             enqueue(at: index, in: asked.queue)

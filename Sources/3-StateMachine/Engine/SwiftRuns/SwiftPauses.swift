@@ -22,13 +22,16 @@ extension SwiftPart {
         run.state.swiftPauses.reduce(run.swiftMemory.openByteCount) { $0 + ($1.step?.byteCount ?? 0) }
     }
     var deadline: Int64? {
-        let due = pauses.compactMap(\.deadline).min()
-        return lapseMilliseconds.map { min($0, due ?? .max) } ?? due
+        var due = pauses.compactMap(\.deadline).min()
+        if let lapse = lapseMilliseconds { due = min(lapse, due ?? .max) }
+        if let retry = retryMilliseconds { due = min(retry, due ?? .max) }
+        return due
     }
 
     func advance(_ change: inout Change) {
         let due = deadline
         if let lapse = lapseMilliseconds, lapse == due { return lapseStepSlots(at: lapse) }
+        if retryMilliseconds == due { return endFirstDelay() }
         guard let pause = run.state.swiftPauses.first(where: { $0.deadline == due }) else {
             invariantBroken("a paused step has the deadline")
         }
@@ -138,7 +141,10 @@ extension SwiftCommands {
                 SwiftPause(
                     position: record.position, begunCount: record.begunCount, step: step, undoneKey: record.undoneKey))
             run.swift.open(record, announcement: 0)
-            if let index = run.swift.index(ofOpenStep: record.position) { run.swift.setSlot(nil, at: index) }
+            if let index = run.swift.index(ofOpenStep: record.position) {
+                run.swift.setSlot(nil, at: index)
+                run.swift.clearFailure(at: index)
+            }
             run.trouble.clear(at: record.position)
             run.swiftMemory.effects.append(.waiting(run.id))
         }

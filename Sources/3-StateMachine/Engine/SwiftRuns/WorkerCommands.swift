@@ -61,6 +61,7 @@ extension ExecutionCommand.MoveRun: EngineCommand {
             worker.has(function.owner.queuedCode)
         else { throw .outdated }
         engine.update(run, &change) { run, change in
+            if isOfLevel11 { run.swift.stopStoringAttempts() }
             run.swift.changeOwner(.init(run: run.id, newOwner: owner, newOwnerIncarnation: 1), change.rules)
             run.state.function?.releasedIndex = function.releasedIndex
         }

@@ -76,9 +76,8 @@ package final class RunFeed {
             return true
         }
         delta.closedSteps = Self.update(&sentSteps, to: run.openSteps) { position, step in
-            guard page.takes(step.name.utf8.count + step.call.id.utf8.count + (step.slot?.queue.utf8.count ?? 0)) else {
-                return false
-            }
+            let optionalByteCount = (step.slot?.queue.utf8.count ?? 0) + (step.failure?.message.utf8.count ?? 0)
+            guard page.takes(step.name.utf8.count + step.call.id.utf8.count + optionalByteCount) else { return false }
             delta.openSteps.append(MirroredStep(step, at: position))
             return true
         }

@@ -66,7 +66,7 @@ package final class RunMirror {
         for position in page.closedSteps { run.openSteps[position] = nil }
         for step in page.openSteps {
             run.openSteps[step.position] = OpenStep(step)
-            if step.slot != nil { effects.append(.completed(id, position: step.position)) }
+            if step.slot != nil || step.failure != nil { effects.append(.completed(id, position: step.position)) }
             if step.announcement > 0 { effects.append(.checkpointRecorded(id, position: step.position)) }
         }
         run.byteCount = Int(page.byteCount)

@@ -63,6 +63,11 @@ final class TimelineWork {
             entry.startMilliseconds = rows.milliseconds
             entry.undoesEventID = steps[UTF8Key(pause?.undoneKey ?? "")] ?? 0
             if let paused = pause?.step { entry.follow(paused) }
+            if let failure = step.failure {
+                entry.setAttempt(Int(step.attempt) + (step.isDelayed ? 1 : 0))
+                entry.setFailure(FunctionFailure(message: failure.message).encoded())
+                if step.isDelayed { entry.set(.retrying) }
+            }
             rows.append(entry)
         }
     }

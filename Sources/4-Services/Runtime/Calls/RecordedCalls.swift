@@ -36,8 +36,14 @@ final class RecordedCalls {
     private(set) var isReordered = false
     /// Of all records together.
     private(set) var traits: CallTraits = []
+    private let adviceOnOrder: String
 
     init(_ run: WorkflowRun, _ names: inout CallNames) {
+        adviceOnOrder =
+            run.format.keepsOrder
+            ? ". If an id has changed, or comes from a clock or a random value, restore it. If the same ids only come in "
+                + "another order, sort the items of the loop, and let this run finish by context.allowNewOrder()"
+            : ". If the code has not changed, its ids come in another order: sort the items of the loop"
         for event in run.records {
             let anchor = Anchor(stored: event.call.anchor, at: event.position)
             let record = Record(
@@ -278,9 +284,6 @@ final class RecordedCalls {
     func mismatch(of record: Record, _ deed: String, hasPaused: Bool = false) -> Stall {
         let fact =
             hasPaused ? "the \(record.call.title) has paused there" : "the history holds the \(record.call.title)"
-        let advice =
-            isReordered
-            ? ". If the code has not changed, its ids come in another order: sort the items of the loop" : ""
-        return .divergence(at: record.position, "\(fact), the code \(deed)\(advice)")
+        return .divergence(at: record.position, "\(fact), the code \(deed)\(isReordered ? adviceOnOrder : "")")
     }
 }

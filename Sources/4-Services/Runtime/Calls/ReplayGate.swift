@@ -24,6 +24,8 @@ final class ReplayGate {
     /// Where a task has made another call than before.
     var divergentAnchors: Set<Anchor> = []
     private var passedOver: Set<UInt32> = []
+    /// Of the steps that an earlier execution has begun, and that wait to be attempted again.
+    private var verdictWaits: [WaitID] = []
     /// Runs while a task may be away.
     private var timer: (any ScheduledTimer)?
     private var hasWaited = false
@@ -61,6 +63,15 @@ final class ReplayGate {
             }
         }
         if passedOver.remove(position) != nil { throw CancellationError() }
+    }
+
+    /// Returns when the code has reached all that the history has, including a cancellation. Throws if the run stalls instead.
+    func waitForVerdict() async throws {
+        // In these cases the code may reach the rest only behind the step.
+        guard execution.calls.keepsOrder, !execution.run.isRepaired else { return }
+        let wait = execution.makeDelayID()
+        verdictWaits.append(wait)
+        try await execution.waitForChange(as: wait, outlastsTask: true)
     }
 
     /// A wait that is cancelled while it is held is never proposed.
@@ -126,6 +137,7 @@ final class ReplayGate {
         lastDelivery = nil
         guard let missed = calls.firstMissed else {
             execution.calls.gate = nil
+            for wait in verdictWaits { execution.wake(wait) }
             release(Array(held.keys))
             return true
         }
@@ -140,9 +152,10 @@ final class ReplayGate {
             return true
         }
         let holdsCalls = !held.isEmpty || execution.markers.holdStepsForGate
-        let mayComeLater = !holdsCalls && !isDelayed && (calls.isReordered || execution.run.isRepaired)
+        let followsNewOrder = calls.isReordered && !execution.calls.keepsOrder
+        let mayComeLater = !holdsCalls && !isDelayed && (followsNewOrder || execution.run.isRepaired)
         // A loop that sleeps between its items has yet to reach the others.
-        let isLoopAsleep = execution.openWaits.contains { position in
+        let isLoopAsleep = followsNewOrder && execution.openWaits.contains { position in
             execution.run.record(at: position).map { $0.kind == .timer && $0.isPending && calls.admits(Call($0)) }
                 == true
         }
@@ -153,17 +166,23 @@ final class ReplayGate {
         let patience =
             execution.calls.isOrderReliable || isReplaced ? Self.headStartMilliseconds : Self.awayMillisecondsMax
         if execution.branches.hasForked, waits(milliseconds: patience) { return false }
-        let asked = held.keys.filter { $0 > missed.position }.min() ?? held.keys.min()
-        let deed = asked.flatMap { held[$0] }.map { "asks for the \($0.call.title)" }
-        execution.stall(mismatch(of: missed, deed ?? "waits for something else before it"))
+        execution.stall(mismatch(of: missed, deed(insteadOf: missed)))
         return true
+    }
+
+    private func deed(insteadOf missed: RecordedCalls.Record) -> String {
+        if held.values.contains(where: { $0.call.label == missed.call.label }) {
+            return "asks for it at another place. Keep the order of tasks, and of the choices of a select"
+        }
+        let asked = held.keys.filter { $0 > missed.position }.min() ?? held.keys.min()
+        return asked.flatMap { held[$0] }.map { "asks for the \($0.call.title)" } ?? "waits for something else before it"
     }
 
     private func admits(_ new: Held, at position: UInt32, before missed: UInt32) -> Bool {
         // A repair removes a failure, and may keep what has followed it.
         if execution.run.isRepaired, position < missed { return true }
         let isWanted = !new.isCancelled && (execution.run.cancelIndex == 0 || new.call.isCompensation)
-        return isWanted && calls.admits(new.call)
+        return isWanted && !execution.calls.keepsOrder && calls.admits(new.call)
     }
 
     func mismatch(of record: RecordedCalls.Record, _ deed: String) -> Stall {

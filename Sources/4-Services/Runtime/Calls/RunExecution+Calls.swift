@@ -11,7 +11,9 @@ extension RunExecution {
         do { claim = try calls.claim(call, by: branch) } catch { throw stall(error) }
         try requireRoom(for: claim, call.kind)
         claim.mayHaveBegun =
-            claim.hasMarks && (mayHaveReceived(deliveredIndex) || run.openSteps[claim.position] != nil)
+            run.format.storesAttempts
+            ? hasLostAttempt(at: claim.position)
+            : claim.hasMarks && (mayHaveReceived(deliveredIndex) || run.openSteps[claim.position] != nil)
         branch.isInCall = true
         didBegin(call.kind, at: claim.position)
         if hasSagas, claim.hasMarks, let saga = WorkflowSaga.undone ?? WorkflowSaga.current {
@@ -41,11 +43,16 @@ extension RunExecution {
         guard isRunning else { throw CancellationError() }
     }
 
-    /// Whether an earlier execution may have received the record of this entry, and have acted on it.
-    func mayHaveReceived(_ index: LogIndex) -> Bool { executedIndex.map { index <= $0 } ?? false }
+    /// Whether an earlier execution may have received the record of this entry, and have acted on it without a trace in the history.
+    func mayHaveReceived(_ index: LogIndex) -> Bool {
+        !run.format.storesAttempts && executedIndex.map { index <= $0 } ?? false
+    }
 
-    /// Whether an earlier execution may have come further than this one is now.
-    var mayHavePassedHere: Bool { isCheck || calls.isReplaying || mayHaveReceived(deliveredIndex) }
+    /// Whether an earlier execution has come further than this one is now. In a run that does not store its attempts, it may have.
+    var mayHavePassedHere: Bool {
+        if run.format.storesAttempts { return calls.isReplaying || runtime.checksEndedRun }
+        return isCheck || calls.isReplaying || mayHaveReceived(deliveredIndex)
+    }
 
     /// In a run without marks, a step whose task was cancelled has left a gap. It waits until the replay has shown that.
     func waitInGap(at position: UInt32) async throws {

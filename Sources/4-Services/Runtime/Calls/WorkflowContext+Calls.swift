@@ -110,8 +110,10 @@ extension WorkflowContext {
                 try await execution.waitForMarkers(outlastsTask: outlastsTask)
             }
             if call.isCompensation, let saga = WorkflowSaga.undone { try await execution.endWork(of: saga) }
-            try await execution.proposeOutcome(
+            if call.kind != .step, execution.earlyOutcome != nil { try await execution.waitForEarlyOutcome() }
+            let early = try await execution.proposeOutcome(
                 of: claim, call.kind, outlastsTask: outlastsTask, isBound: bind != nil, undoneKey: undoneKey, produce)
+            if let early { return early }
         }
         let record = try await execution.record(at: claim.position, outlastsTask: outlastsTask)
         if !record.failure.isEmpty, execution.isCallerCancelled || outlastsTask && Task.isCancelled {

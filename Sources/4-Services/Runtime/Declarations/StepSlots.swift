@@ -122,6 +122,7 @@ extension AttemptSeries {
     fileprivate mutating func resume(_ slot: StepSlot, mayHaveUsedIt: Bool, at now: Nanoseconds) {
         slotNumber = slot.number
         hasSlot = true
+        if isStored { return }
         if !slot.mayHaveBegun, !(slot.isGranted && mayHaveUsedIt) { claim.mayHaveBegun = false }
         // A single attempt is recognized by its number.
         guard !isSingleAttempt, slot.attempt > token.attempt else { return }

@@ -154,15 +154,23 @@ extension RunExecution {
     static let stoppingUploadMillisecondsMax = 2_000
     private static let stopCheckMilliseconds = 250
 
-    /// False: the command has no large values. Otherwise `proceed` gets it with their references, once those are durable.
-    func uploadsValues(of command: Command, then proceed: @escaping (Command) -> Void) -> Bool {
-        guard let store = writtenStore, !isCheck else { return false }
+    /// The values of the command that have to go to the store.
+    func values(toUploadOf command: Command) -> [Payload] {
+        guard writtenStore != nil else { return [] }
         let limit = limits.payloadByteCountMax
         var large: [Payload] = []
         _ = command.mappingMovableValues { value, mayBeForeign in
             if PayloadReference.isNeeded(for: value, limit: limit, mayBeForeign: mayBeForeign) { large.append(value) }
             return value
         }
+        return large
+    }
+
+    /// False: the command has no large values. Otherwise `proceed` gets it with their references, once those are durable.
+    func uploadsValues(of command: Command, then proceed: @escaping (Command) -> Void) -> Bool {
+        guard let store = writtenStore, !isCheck else { return false }
+        let limit = limits.payloadByteCountMax
+        let large = values(toUploadOf: command)
         guard !large.isEmpty else { return false }
         let workCount = if case .checkpoint = command { 1 } else { 0 }
         unfinishedWorkCount += workCount

@@ -276,10 +276,10 @@ extension WorkflowRun {
         openSteps.ordered { $0.key < $1.key }.map { position, step in
             CheckpointSummary(
                 position: position, key: step.name, kind: HistoryEventKind.step.description,
-                failure: pauses[position]?.failure ?? "", epoch: epoch,
+                failure: step.failure?.message ?? pauses[position]?.failure ?? "", epoch: epoch,
                 attempt: max(step.attempt, pauses[position]?.attemptCount ?? 0), logIndex: step.index, isPending: true,
                 idempotencyKey: StepKeys(self)[position, number: step.call.keyNumber], id: step.call.id,
-                marks: step.call.text)
+                marks: step.call.text, retryMilliseconds: status == .running ? step.failure?.dueMilliseconds ?? 0 : 0)
         }
     }
 

@@ -95,6 +95,7 @@ struct OwnerService {
         }
         // The worker may have given up on this call, and have a stream from a later one.
         guard !call.isCancelled else { return }
+        session.isOfLevel11 = request.protocolLevel < Version.attemptsLevel
         session.runCountMax = Int(request.runCountMax)
         session.byteCountMax = request.byteCountMax == 0 ? 256 << 20 : Int(clamping: request.byteCountMax)
         let stream = session.beginStream(known: request.heldRunIDs)

@@ -107,7 +107,9 @@ final class WorkerPool {
         session.assignment.count += 1
         session.assignment.byteCount += byteCount
         session.assignment.suspectCount += suspectCount
-        group.propose(.moveRun(.init(run: id.index, epoch: run.epoch, owner: session.id))) { [self] result in
+        let move = ExecutionCommand.MoveRun(
+            run: id.index, epoch: run.epoch, owner: session.id, isOfLevel11: session.isOfLevel11)
+        group.propose(.moveRun(move)) { [self] result in
             inFlight.remove(id)
             session.assignment.count -= 1
             session.assignment.byteCount -= byteCount

@@ -60,6 +60,8 @@ final class WorkerSession {
     private(set) var suspects: Set<LogIndex> = []
     /// False until `held` has all that the worker owns.
     var isLoaded = false
+    /// The worker begins attempts without storing them.
+    var isOfLevel11 = true
     var runCountMax = 0
     var byteCountMax = 0
     var slotlessRunCount = 0

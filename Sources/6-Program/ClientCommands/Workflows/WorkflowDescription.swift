@@ -52,7 +52,7 @@ extension WorkflowCommands {
                 for line in failure.adviceToPause(in: target.scope.name) { Console.show("  → \(line)") }
             }
             section(CallView.header, calls.map(\.row))
-            if summary.isSwift { return showSteps(answer) }
+            if summary.isSwift { return showSteps(answer, at: waits.nowMilliseconds) }
             section(PendingActivityView.header, activities.map(\.row))
             if let timeline { return show(timeline) }
             section(
@@ -168,9 +168,14 @@ extension WorkflowCommands {
             ])
         }
 
-        private func showSteps(_ answer: DescribeWorkflowResponse) {
+        private func showSteps(_ answer: DescribeWorkflowResponse, at nowMilliseconds: Int64) {
             if !answer.nextIdempotencyKey.isEmpty {
                 Console.show("idempotency key of the first step without a result: \(answer.nextIdempotencyKey)")
+            }
+            for step in answer.openSteps where step.retryMilliseconds > 0 {
+                Console.show(
+                    "the step at position \(step.position) makes its next attempt in "
+                        + age(nowMilliseconds, step.retryMilliseconds))
             }
             section(
                 ["POSITION", "KIND", "KEY", "EPOCH", "ATTEMPT", "LOG INDEX", "IDEMPOTENCY KEY", "VALUE"],

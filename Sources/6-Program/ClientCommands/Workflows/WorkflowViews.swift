@@ -87,6 +87,7 @@ struct WorkflowView: Encodable {
         var id: String?
         var marks: String?
         var durationMilliseconds: Int64?
+        var retryMilliseconds: Int64?
     }
 
     var summary: SummaryView
@@ -158,7 +159,8 @@ extension WorkflowView.Checkpoint {
             idempotencyKey: call.idempotencyKey.isEmpty ? nil : call.idempotencyKey,
             id: call.id.isEmpty ? nil : call.id,
             marks: call.marks.isEmpty ? nil : call.marks,
-            durationMilliseconds: call.durationMilliseconds == 0 ? nil : call.durationMilliseconds)
+            durationMilliseconds: call.durationMilliseconds == 0 ? nil : call.durationMilliseconds,
+            retryMilliseconds: call.retryMilliseconds == 0 ? nil : call.retryMilliseconds)
     }
 }
 

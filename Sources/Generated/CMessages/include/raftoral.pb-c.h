@@ -1893,17 +1893,21 @@ struct  Raftoral__AttemptFailure
   char *message;
   char *error_type;
   /*
-   * before the next attempt. In a mirror, it becomes 0 when the delay is over
+   * before the next attempt. Only a command has it
    */
   uint64_t delay_milliseconds;
   /*
    * of the duration of the step's retry policy, after the delay; 0: it has none
    */
   uint64_t remaining_milliseconds;
+  /*
+   * the end of the delay. Only the cluster sets it, and clears it at that time
+   */
+  int64_t due_milliseconds;
 };
 #define RAFTORAL__ATTEMPT_FAILURE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__attempt_failure__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Raftoral__NextStep

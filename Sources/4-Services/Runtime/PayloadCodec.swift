@@ -28,6 +28,14 @@ extension PayloadCodec {
     package func plain(_ stored: Payload) throws -> Payload {
         stored.encoding == Payload.jsonEncoding ? stored : try decode(stored)
     }
+
+    /// As `plain`, but a value that should have passed the codec is marked, so that it fits no type.
+    func plainOrRefused(_ stored: Payload) throws -> Payload {
+        guard stored.encoding == Payload.jsonEncoding, !acceptsUnencoded, !stored.data.isEmpty, stored != .null,
+            try self.stored(stored) != stored
+        else { return try plain(stored) }
+        return Payload(encoding: JSON.refusedEncoding, data: stored.data)
+    }
 }
 
 // An error of the codec stalls the run. Another owner may have the key that this one lacks, so the code must not see the error.
@@ -45,10 +53,7 @@ extension RunExecution {
     /// - Parameter isTaken: earlier code has acted on it.
     func plain(_ stored: Payload, isTaken: Bool) throws -> Payload {
         guard let codec else { return stored }
-        guard stored.encoding == Payload.jsonEncoding, run.format.refusesUnencodedValues, !codec.acceptsUnencoded,
-            !isTaken, !stored.data.isEmpty, stored != .null, try codec.stored(stored) != stored
-        else { return try codec.plain(stored) }
-        return Payload(encoding: JSON.refusedEncoding, data: stored.data)
+        return try run.format.refusesUnencodedValues && !isTaken ? codec.plainOrRefused(stored) : codec.plain(stored)
     }
 
     /// For a text that may quote a value or an error, on its way into a log line or the reason of a stall. No codec covers those.

@@ -90,6 +90,8 @@ final class RunExecution {
     var openWaits: Set<UInt32> = []
     /// Those of them that the cancellation of the run does not end.
     var shieldedWaits: Set<UInt32> = []
+    /// Only in a check: the lengths that the code has given its waits, by position.
+    var askedLengths: [UInt32: WaitLength] = [:]
     var messageWaits = MessageWaits()
     var watch = WaitWatch()
     var validators = UpdateValidators()

@@ -24,6 +24,8 @@ package final class RunReplay: FunctionRuns {
 
     /// The code has visited its subjects in another order, and no actor explains that. Known at the end.
     private(set) var isReordered = false
+    /// As `RunExecution.changedWaits`. Known at the end.
+    package private(set) var changedWaits: [String] = []
 
     /// Set: the replay ends once it has received this entry, and diverges only if the code then sleeps or awaits I/O by itself.
     var outsideWaitIndex: LogIndex?
@@ -124,6 +126,7 @@ package final class RunReplay: FunctionRuns {
         if let calls = runtime?.execution(of: run.id)?.calls {
             isReordered = calls.isReordered && calls.isOrderReliable
         }
+        changedWaits = runtime?.execution(of: run.id)?.changedWaits ?? []
         runtime?.stop()
         runtime = nil
         completion(outcome)

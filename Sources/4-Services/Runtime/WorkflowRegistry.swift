@@ -13,6 +13,8 @@ struct WorkflowDefinition: Sendable {
     var strictness = Strictness(declared: nil)
     /// Nil for a function.
     var swiftType: (any Workflow.Type)?
+    /// Decodes an input without a run, for the check of a schedule. Nil for a class of objects.
+    var inputReader: InputReader?
 }
 
 /// The workflows that a node can execute.
@@ -65,7 +67,7 @@ public struct WorkflowRegistry: Sendable {
         _ type: String, version: UInt32 = 1, isStrict: Bool? = nil, onMaxAttempts: OnMaxAttempts = .pause,
         _ body: @escaping @Sendable (WorkflowContext, Input) async throws -> Output
     ) {
-        register(type, version, isStrict, onMaxAttempts) { context, input in
+        register(type, version, isStrict, onMaxAttempts, InputReader(Input.self)) { context, input in
             try context.stored(try await body(context, try context.input(input)), as: "the run's result")
         }
     }
@@ -75,7 +77,7 @@ public struct WorkflowRegistry: Sendable {
         _ type: String, version: UInt32 = 1, isStrict: Bool? = nil, onMaxAttempts: OnMaxAttempts = .pause,
         _ body: @escaping @Sendable (WorkflowContext, Input) async throws -> Void
     ) {
-        register(type, version, isStrict, onMaxAttempts) { context, input in
+        register(type, version, isStrict, onMaxAttempts, InputReader(Input.self)) { context, input in
             try await body(context, try context.input(input))
             return .null
         }
@@ -86,7 +88,7 @@ public struct WorkflowRegistry: Sendable {
         _ type: String, version: UInt32 = 1, isStrict: Bool? = nil, onMaxAttempts: OnMaxAttempts = .pause,
         _ body: @escaping @Sendable (WorkflowContext) async throws -> Output
     ) {
-        register(type, version, isStrict, onMaxAttempts) { context, input in
+        register(type, version, isStrict, onMaxAttempts, InputReader(Void.self)) { context, input in
             let _: Void = try context.input(input)
             return try context.stored(try await body(context), as: "the run's result")
         }
@@ -97,7 +99,7 @@ public struct WorkflowRegistry: Sendable {
         _ type: String, version: UInt32 = 1, isStrict: Bool? = nil, onMaxAttempts: OnMaxAttempts = .pause,
         _ body: @escaping @Sendable (WorkflowContext) async throws -> Void
     ) {
-        register(type, version, isStrict, onMaxAttempts) { context, input in
+        register(type, version, isStrict, onMaxAttempts, InputReader(Void.self)) { context, input in
             let _: Void = try context.input(input)
             try await body(context)
             return .null
@@ -126,7 +128,7 @@ public struct WorkflowRegistry: Sendable {
             errors: TypedErrors(W.Failure.self), onMaxAttempts: W.choice,
             mistake: W.mistakeInChoice ?? W.mistakeInLimit,
             strictness: Strictness(of: W.self),
-            swiftType: W.self)
+            swiftType: W.self, inputReader: InputReader(W.Input.self))
         declarations.add(W.self)
         if W.self != ChildBatch.self { register(ChildBatch()) }
     }
@@ -145,10 +147,10 @@ public struct WorkflowRegistry: Sendable {
     func definition(type: String, version: UInt32) -> WorkflowDefinition? { definitions[type]?[version] }
 
     private mutating func register(
-        _ type: String, _ version: UInt32, _ isStrict: Bool?, _ onMaxAttempts: OnMaxAttempts,
+        _ type: String, _ version: UInt32, _ isStrict: Bool?, _ onMaxAttempts: OnMaxAttempts, _ reader: InputReader,
         _ body: @escaping @Sendable (WorkflowContext, Payload) async throws -> Payload
     ) {
         definitions[type, default: [:]][version] = WorkflowDefinition(
-            body: body, onMaxAttempts: onMaxAttempts, strictness: Strictness(declared: isStrict))
+            body: body, onMaxAttempts: onMaxAttempts, strictness: Strictness(declared: isStrict), inputReader: reader)
     }
 }

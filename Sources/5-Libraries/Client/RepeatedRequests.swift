@@ -94,7 +94,7 @@ extension WorkflowClient {
     }
 
     /// Nil: the run is gone, or this caller may not read it. The node's refusal then stands.
-    private func events(
+    func events(
         of workflowID: String, run: String, after token: [UInt8], count: Int32 = 0
     ) async throws(WorkflowCallError) -> (events: [NumberedFields], token: [UInt8])? {
         let request = Temporal.GetWorkflowExecutionHistoryRequest(

@@ -5,30 +5,13 @@ import RaftoralReactor
 import RaftoralRuntime
 import RaftoralTransport
 
-/// Which runs could not continue with other code.
-public struct ReplayReport: Sendable {
-    public struct Divergence: Sendable, CustomStringConvertible {
-        public var workflowID: String
-        public var runID: RunID
-        public var runUUID: String
-        public var type: String
-        public var version: UInt32
-        public var reason: String
-
-        public var description: String { "\(workflowID) (\(type) v\(version)): \(reason)" }
-    }
-
-    public internal(set) var checkedCount = 0
-    public internal(set) var divergences: [Divergence] = []
-}
-
 extension WorkflowClient {
-    /// Replays the running workflows of a cluster with this program's code, before it is deployed. Nothing is executed, and the
-    /// cluster hears of nothing.
+    /// Checks this program's code before it is deployed: replays the running workflows of the namespace, and reads its states of
+    /// objects and its schedules. No body of a step is executed, and nothing is written.
     ///
     /// - Parameters:
-    ///   - type: only this one; nil: all.
-    ///   - limit: of the runs to check, the newest first. Without it, all are checked.
+    ///   - type: only this workflow or class; nil: all.
+    ///   - limit: the most runs to check, the newest first, and also the most states and schedules. Without it, all are checked.
     public func checkReplay(
         of type: String? = nil, limit: Int = .max, with workflows: any Workflow...
     ) async throws -> ReplayReport {
@@ -48,8 +31,8 @@ extension WorkflowClient {
         registry.codec = codec
         registry.store = store
         try register(&registry)
-        let workflows = registry
-        return try await ReplayReport(of: type, limit: limit) {
+        var changedWaits: [ReplayReport.Notice] = []
+        var report = try await ReplayReport(of: type, limit: limit) {
             try await listWorkflows($0)
         } describe: { request in
             do throws(WorkflowCallError) {
@@ -60,9 +43,22 @@ extension WorkflowClient {
                 throw WorkflowCallError.call(
                     GRPCStatus(status.code, "workflow '\(request.workflowID)': \(status.message)"))
             }
-        } check: {
-            try await $0.divergence(on: loop) { $0 = workflows }
+        } check: { described in
+            var history = described
+            let timers = try await self.timers(of: history)
+            history.timers = timers ?? [:]
+            let verdict = try await history.verdict(of: registry, on: loop)
+            for reason in timers == nil ? [] : verdict.changedWaits {
+                changedWaits.append(
+                    .init(subject: .changedWait(workflowID: history.workflowID), type: history.type, reason: reason))
+            }
+            return verdict.divergence
         }
+        report.notices = changedWaits
+        let stored = StoredDataCheck(client: self, registry: registry, type: type, limit: limit)
+        try await stored.checkStates(&report)
+        try await stored.checkSchedules(&report)
+        return report
     }
 }
 

@@ -9,7 +9,9 @@ import RaftoralRuntime
 /// What a run of a Swift workflow has recorded, to replay it with other code: as the cluster describes it, or from a file that
 /// `raftoral workflow describe ID --output json` has written.
 public struct WorkflowHistory: Sendable {
-    private let description: DescribeWorkflowResponse
+    let description: DescribeWorkflowResponse
+    /// The times of its waits, by position. The description lacks the timeouts of messages, and when a past wait began.
+    var timers: [UInt32: RecordedTimer] = [:]
 
     public var workflowID: String { description.summary.workflowID }
     public var runID: RunID { description.summary.runID }
@@ -33,10 +35,19 @@ public struct WorkflowHistory: Sendable {
     ) async throws -> String? {
         var registry = WorkflowRegistry()
         try register(&registry)
-        let workflows = registry
-        let outcome = try await loop.hop { () -> Result<String?, WorkflowCallError> in
+        return try await verdict(of: registry, on: loop).divergence
+    }
+
+    struct Verdict: Sendable {
+        var divergence: String?
+        /// The open waits to which the code gives another length. They are right only if `timers` has what they need.
+        var changedWaits: [String] = []
+    }
+
+    func verdict(of registry: WorkflowRegistry, on loop: EventLoop) async throws -> Verdict {
+        let outcome = try await loop.hop { () -> Result<Verdict, WorkflowCallError> in
             do throws(WorkflowCallError) {
-                return .success(try await divergence(from: workflows, executor: loop, clock: loop.clock))
+                return .success(try await verdict(of: registry, executor: loop, clock: loop.clock))
             } catch { return .failure(error) }
         }
         return try outcome.get()
@@ -46,13 +57,19 @@ public struct WorkflowHistory: Sendable {
     package func divergence(
         from registry: WorkflowRegistry, executor: any LoopExecutor, clock: any Environment.Clock
     ) async throws(WorkflowCallError) -> String? {
+        try await verdict(of: registry, executor: executor, clock: clock).divergence
+    }
+
+    private func verdict(
+        of registry: WorkflowRegistry, executor: any LoopExecutor, clock: any Environment.Clock
+    ) async throws(WorkflowCallError) -> Verdict {
         let replay = RunReplay(try makeRun(), status: description.summary.status, with: registry, on: executor, clock)
         let outcome = await executor.outcome { completion in
             replay.start(completion)
             return { replay.cancel() }
         }
-        guard case .diverges(let reason) = outcome else { return nil }
-        return reason
+        guard case .diverges(let reason) = outcome else { return Verdict(changedWaits: replay.changedWaits) }
+        return Verdict(divergence: reason)
     }
 
     /// The run as its owner sees it.
@@ -71,8 +88,14 @@ public struct WorkflowHistory: Sendable {
         // No body runs, so it does not matter which keys the repair has kept.
         if description.isRepaired { run.keyOrigins = [.init(name: run.uuid, end: 0)] }
         for checkpoint in description.checkpoints {
-            guard let record = HistoryEvent(checkpoint) else {
+            guard var record = HistoryEvent(checkpoint) else {
                 throw .unreadable("a record of the unknown kind \"\(checkpoint.kind)\"")
+            }
+            if record.kind == .timer || record.kind.isMessage {
+                let timer = timers[record.position]
+                record.begunMilliseconds = timer?.begunMilliseconds
+                record.fireAtMilliseconds =
+                    timer?.endMilliseconds ?? (record.kind.isMessage ? 0 : record.fireAtMilliseconds)
             }
             run.insert(record)
         }

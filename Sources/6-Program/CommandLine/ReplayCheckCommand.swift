@@ -60,7 +60,8 @@ private struct ReplayView: Encodable {
         checkedCount = report.checkedCount
         divergences = report.divergences.map {
             Divergence(
-                workflowID: $0.workflowID, runID: "\($0.runID)", runUUID: $0.runUUID, type: $0.type, reason: $0.reason)
+                workflowID: $0.workflowID, runID: $0.runID?.description ?? "", runUUID: $0.runUUID, type: $0.type,
+                reason: $0.reason)
         }
     }
 }

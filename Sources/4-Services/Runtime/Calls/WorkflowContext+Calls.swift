@@ -46,14 +46,16 @@ extension WorkflowContext {
     }
 
     /// Has the cluster bring something, and waits for it. The run can give its place to others meanwhile.
-    func awaited(_ call: Call, validator: UpdateValidators.Check? = nil, by command: (RunID, Epoch, Claim) -> Command)
-        async throws -> HistoryEvent
-    {
+    func awaited(
+        _ call: Call, length: WaitLength? = nil, validator: UpdateValidators.Check? = nil,
+        by command: (RunID, Epoch, Claim) -> Command
+    ) async throws -> HistoryEvent {
         let execution: RunExecution
         do { execution = try enter(call) } catch { try await refuse(with: error) }
         let branch = execution.branches.caller
         let claim = try execution.open(call, in: branch)
         let position = claim.position
+        if let length, execution.isCheck { execution.askedLengths[position] = length }
         execution.openWaits.insert(position)
         let isShielded = CancellationShield.isActive
         if isShielded { execution.shieldedWaits.insert(position) }

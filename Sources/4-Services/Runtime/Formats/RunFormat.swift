@@ -8,6 +8,9 @@ struct RunFormat: Equatable, Sendable {
     let isLevel11: Bool
     let isLevel12: Bool
 
+    /// The format of a run that begins once all nodes have this release.
+    static let newest = RunFormat(isLevel10: true, isLevel11: true, isLevel12: true)
+
     /// Calls have marks, by which a replay finds them, and keys follow names and ids. Before: both followed positions.
     var namesCalls: Bool { isLevel10 }
     /// A workflow that declares nothing is strict. Before: only one that declared it.

@@ -91,7 +91,7 @@ extension WorkflowContext {
     private func waitOnce(
         _ call: Call, _ length: WaitLength, _ validator: UpdateValidators.Check?
     ) async throws -> HistoryEvent {
-        try await awaited(call, validator: validator) { run, epoch, claim in
+        try await awaited(call, length: length, validator: validator) { run, epoch, claim in
             let rest = length.rest(at: execution.value.runtime.clock.wallMilliseconds)
             guard call.kind.isMessage else {
                 return .timerStart(

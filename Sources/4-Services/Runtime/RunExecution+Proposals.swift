@@ -49,13 +49,20 @@ extension RunExecution {
             if outcome.kind != .again, settle(self, outcome) == .settled { return }
             retry(after: runtime.proposalBackoff(failures: failures)) { execution in
                 // A copy whose fate was unknown may have been applied in the meantime.
-                if let position = command.recordedPosition, execution.isRecorded(position) {
+                if let position = command.recordedPosition,
+                    execution.isRecorded(position) || execution.hasAnnouncement(command)
+                {
                     reached("a Swift command with an unknown fate turns out to be applied")
                     return execution.recordEvent(at: position)
                 }
                 execution.submit(command, failures: failures + 1, settle)
             }
         }
+    }
+
+    private func hasAnnouncement(_ command: Command) -> Bool {
+        guard case .checkpoint(let step) = command, step.announcement > 0 else { return false }
+        return run.openSteps[step.position]?.announcement ?? 0 >= step.announcement
     }
 
     private func retry(after delay: Nanoseconds, _ action: @escaping (RunExecution) -> Void) {

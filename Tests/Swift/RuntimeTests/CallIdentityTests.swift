@@ -56,8 +56,11 @@ final class CallIdentityTests: XCTestCase {
         for start in ids.indices {
             let ledger = Ledger()
             let first = Array(ids[start...] + ids[..<start])
-            XCTAssertEqual(
-                try deploying(Self.paying(first, ledger), then: Self.paying(ids.reversed(), ledger)).status, .completed)
+            let reversed: Code = { context in
+                context.allowNewOrder()
+                return try await Self.paying(ids.reversed(), ledger)(context)
+            }
+            XCTAssertEqual(try deploying(Self.paying(first, ledger), then: reversed).status, .completed)
             XCTAssertEqual([ledger.all.count, Set(ledger.all).count], [ids.count + 1, ids.count])
         }
     }
@@ -91,6 +94,7 @@ final class CallIdentityTests: XCTestCase {
         let ledger = Ledger()
         func stamping(_ ids: [String], _ ledger: Ledger) -> Code {
             { context in
+                context.allowNewOrder()
                 for id in ids {
                     _ = try await context.now()
                     _ = try await Self.paying([id], ledger)(context)
@@ -100,7 +104,7 @@ final class CallIdentityTests: XCTestCase {
         }
         for order in [["b", "a", "c", "d"], ["d", "a", "b", "c"]] {
             let run = try deploying(stamping(["a", "b", "c", "d"], Ledger()), then: stamping(order, ledger))
-            XCTAssertTrue(run.stalled.hasSuffix("sort the items of the loop"), run.stalled)
+            XCTAssertTrue(run.stalled.contains("sort the items of the loop"), run.stalled)
         }
         XCTAssertEqual(ledger.all, [])
     }

@@ -150,7 +150,8 @@ final class ChangedValidatorTests: XCTestCase {
         let run = try cluster.startRun("code")
         cluster.update("withdraw", "5")
         cluster.commit(2)
-        XCTAssertEqual(try cluster.run(run).records.map(\.key), ["withdraw", "old"])
+        XCTAssertEqual(try cluster.run(run).records.map(\.key), ["withdraw"])
+        XCTAssertEqual(try cluster.run(run).openSteps.values.map(\.name), ["old"])
         for (limit, step) in [(9, "new"), (1, "old")] {
             try cluster.deploy(code(limit: limit, step: step), for: run)
             cluster.run()

@@ -166,7 +166,9 @@ final class EndTests: XCTestCase {
             })
         world.clock = cluster.clock
         let run = try cluster.startRun("code")
-        while cluster.loop.run(), ledger.all.isEmpty { cluster.clock.advance(to: try XCTUnwrap(cluster.clock.nextDue)) }
+        while cluster.loop.run(), ledger.all.isEmpty {
+            if !cluster.commitOne() { cluster.clock.advance(to: try XCTUnwrap(cluster.clock.nextDue)) }
+        }
         try cluster.deploy(cluster.registry, for: run)
         cluster.cancel()
         cluster.run()

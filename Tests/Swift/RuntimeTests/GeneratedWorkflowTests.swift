@@ -23,7 +23,9 @@ final class GeneratedWorkflowTests: XCTestCase {
         }
         print("drawn workflows: \(counts.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" })")
         XCTAssertGreaterThan(counts["ended", default: 0], 10 * counts["stalled", default: 0])
-        for kind in ["stalled after an edit", "ended after an edit", "reached a limit", "with a cancelled parent"] {
+        for kind in [
+            "stalled after an edit", "ended after an edit", "reached a limit", "with a cancelled parent", "took a new order",
+        ] {
             XCTAssertGreaterThan(counts[kind, default: 0], 0, kind)
         }
     }
@@ -120,6 +122,7 @@ private final class DrawnCase {
             // A restart would hide that the end of the pause has not woken the code.
             let restarts = drawer.chance(2)
             try trial.advance(entryCount: restarts ? drawer.number(below: 6) : 10_000)
+            if !restarts { try trial.followAdvice(with: piece) }
             if let fault = try restarts ? restart(trial, &counts) : trial.fault(among: endings) {
                 return "entry \(entry): \(fault)\n\(piece)\n\(try trial.description)"
             }
@@ -132,6 +135,7 @@ private final class DrawnCase {
         try trial.advance(entryCount: drawer.number(below: 6))
         try trial.restart(with: piece)
         try trial.advance()
+        if try trial.followAdvice(with: piece) { counts["took a new order", default: 0] += 1 }
         if try StallCause(reason: trial.stall) == .fullHistory {
             counts["reached a limit", default: 0] += 1
             if let fault = try trial.fault(among: endings) { return fault }
@@ -156,8 +160,8 @@ private final class DrawnCase {
         let changesSignals = drawer.chance(4)
         let edited = changesSignals ? piece : drawer.edited(piece)
         let newEndings = Ending.all(of: edited)
-        // The stated limit: nothing knows of a running step, unless the new code comes to it again.
-        let running = try trial.unrecordedEffects
+        // In a run of an earlier level, nothing knows of a running step, unless the new code comes to it again.
+        let running = level < Version.attemptsLevel ? try trial.unrecordedEffects : []
         guard running.isEmpty || !mayEndEarly && newEndings.contains(where: { running.isSubset(of: $0.effects) }) else {
             return nil
         }
@@ -188,6 +192,7 @@ private final class Trial {
     private let isStrict: Bool
     private let cancellation: Int?
     private var entryCount = 0
+    private var allowsNewOrder = false
     private let id: RunID
     private let parent: RunID?
 
@@ -232,8 +237,9 @@ private final class Trial {
         cluster.execute(.cancel(request: .init(workflowExecution: .init(workflowID: parent == nil ? "w" : "parent"))))
     }
 
-    private static func registry(_ piece: Piece, _ code: DrawnCode) -> WorkflowRegistry {
+    private static func registry(_ piece: Piece, _ code: DrawnCode, allowsNewOrder: Bool = false) -> WorkflowRegistry {
         var registry = WorkflowRegistry.of(isStrict: code.isStrict) { context in
+            if allowsNewOrder { context.allowNewOrder() }
             try await code.run(piece, context, nil)
             return 0
         }
@@ -281,9 +287,19 @@ private final class Trial {
 
     func restart(with piece: Piece, changesSignals: Bool = false) throws {
         guard try !cluster.run(id).status.isEnded else { return }
-        try cluster.deploy(
-            Self.registry(piece, DrawnCode(world: world, isStrict: isStrict, changesSignals: changesSignals)), for: id)
+        let code = DrawnCode(world: world, isStrict: isStrict, changesSignals: changesSignals)
+        try cluster.deploy(Self.registry(piece, code, allowsNewOrder: allowsNewOrder), for: id)
         if let parent { try cluster.changeOwner(parent, to: 1) }
+    }
+
+    /// Deploys the call that the stall of an unsorted loop names. Returns false if the run has no such stall.
+    @discardableResult
+    func followAdvice(with piece: Piece) throws -> Bool {
+        guard try stall.contains("allowNewOrder") else { return false }
+        allowsNewOrder = true
+        try restart(with: piece)
+        try advance()
+        return true
     }
 
     /// Nil for a run that has ended.

@@ -79,6 +79,7 @@ final class MirrorTests: XCTestCase {
         step.announcement = 2
         step.attempt = 3
         step.slot = StepSlot(queue: "q")
+        step.failure = AttemptFailure(attempt: 2, message: "m", dueMilliseconds: 4)
         expectAllFieldsSet(in: step, unlike: OpenStep(name: "", call: CallMarks(), index: 0))
 
         let run = Self.plain()

@@ -61,15 +61,32 @@ final class PatchTests: XCTestCase {
     }
 
     func testAStepThatTheOldCodeHasBegunKeepsItsToken() throws {
-        let cluster = TestCluster(nodeCount: 1, registry: registry(.old))
+        for level in [Version.contractLevel, Version.protocolLevel] {
+            let cluster = TestCluster(nodeCount: 1, registry: registry(.old), level: level)
+            let run = try cluster.startRun("order")
+            cluster.fault = {
+                if case .checkpoint(let step) = $0, step.announcement == 0 { .overloaded("lost") } else { nil }
+            }
+            cluster.run(until: .seconds(15))
+            cluster.fault = nil
+            try deploy(registry(.patched), to: cluster, run)
+            cluster.run()
+            XCTAssertEqual(try cluster.outcome(run), "completed false")
+        }
+        XCTAssertEqual(ledger.all, Array(repeating: "charge 1", count: 4))
+    }
+
+    func testARunThatReachesThePlaceWhileItsOwnerIsDownTakesThePatch() throws {
+        let cluster = TestCluster(nodeCount: 1, registry: registry(.patched))
         let run = try cluster.startRun("order")
-        cluster.fault = { if case .checkpoint = $0 { .overloaded("lost") } else { nil } }
+        cluster.run(until: .seconds(5))
+        cluster.crash(1)
         cluster.run(until: .seconds(15))
-        cluster.fault = nil
+        XCTAssertEqual(try cluster.verdict(on: run, with: registry(.patched)), .same)
         try deploy(registry(.patched), to: cluster, run)
         cluster.run()
-        XCTAssertEqual(try cluster.outcome(run), "completed false")
-        XCTAssertEqual(ledger.all, ["charge 1", "charge 1"])
+        XCTAssertEqual(try cluster.outcome(run), "completed true")
+        XCTAssertEqual(ledger.all, ["check", "charge 3"])
     }
 
     func testARunThatWakesAfterTheDeploymentTakesThePatch() throws {

@@ -285,6 +285,8 @@ final class ReplayTests: XCTestCase {
         let cluster = TestCluster(registry: registry)
         let id = try cluster.startRun("fenced")
         cluster.loop.run()
+        XCTAssertTrue(cluster.commitOne(), "the first attempt is stored")
+        cluster.loop.run()
         // Node 1 is cut off with its first checkpoint on the way.
         let held = cluster.inbox
         cluster.inbox = []
@@ -326,7 +328,7 @@ final class ReplayTests: XCTestCase {
             let id = try cluster.startRun("stubborn")
             cluster.run()
             XCTAssertEqual(try cluster.outcome(id), "completed 2")
-            XCTAssertEqual(tries.count, 14, "eleven in vain, then one each for the step, the timer and the end")
+            XCTAssertEqual(tries.count, 15, "eleven in vain, then the attempt, its outcome, the timer and the end")
             XCTAssertGreaterThan(tries[11] - tries[10], .milliseconds(640))
             XCTAssertLessThanOrEqual(tries[11] - tries[10], .milliseconds(1280))
         }
@@ -349,7 +351,7 @@ final class ReplayTests: XCTestCase {
         cluster.run()
         XCTAssertEqual(try cluster.outcome(id), "completed 1")
         XCTAssertEqual(ledger.count("draw"), 1)
-        XCTAssertEqual(cluster.log.count, 5, "start, step, timer, fire, end: \(cluster.log.map(\.0))")
+        XCTAssertEqual(cluster.log.count, 6, "start, attempt, outcome, timer, fire, end: \(cluster.log.map(\.0))")
         XCTAssertEqual(cluster[1].runtime?.executingRunCount, 0)
     }
 

@@ -155,13 +155,30 @@ final class ValueTests: XCTestCase {
 
     func test_aRunThatItsNodeCannotTakeIsCancelledAtOnceUnlessAStepMayHaveBegun() throws {
         for (type, mayHaveBegun) in [("code", false), ("unknown", false), ("code", true), ("unknown", true)] {
-            let cluster = TestCluster(registry: .of(isStrict: true) { _ in 0 })
+            let cluster = TestCluster(registry: .of(isStrict: true) { _ in 0 }, level: Version.contractLevel)
             let id = try cluster.startRun(type, #""text""#)
             if mayHaveBegun { try cluster.deploy(cluster.registry, for: id) }
             cluster.run()
             cluster.cancel()
             cluster.run()
             XCTAssertEqual(try cluster.run(id).status, mayHaveBegun ? .running : .cancelled, type)
+        }
+    }
+
+    func test_whereAttemptsAreStored_onlyAStepThatHasBegunKeepsSuchARunFromItsCancellation() throws {
+        for (type, hasBegun) in [("code", false), ("unknown", false), ("code", true), ("unknown", true)] {
+            var registry = WorkflowRegistry()
+            registry.register(type) { (context: WorkflowContext, _: String) in
+                try await context.step("slow") { try await context.pause(for: .seconds(60)) }
+            }
+            let cluster = TestCluster(registry: registry)
+            let id = try cluster.startRun(type, #""text""#)
+            if hasBegun { cluster.run(until: .seconds(1)) }
+            try cluster.deploy(.of(isStrict: true) { _ in 0 }, for: id)
+            cluster.run()
+            cluster.cancel()
+            cluster.run()
+            XCTAssertEqual(try cluster.run(id).status, hasBegun ? .running : .cancelled, type)
         }
     }
 

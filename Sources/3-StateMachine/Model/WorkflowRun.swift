@@ -337,6 +337,13 @@ extension WorkflowRun {
         return record.answeredPosition.flatMap { inbox.openUpdate(at: $0) }
     }
 
+    /// Frees the position of a child whose start was refused. A mirror learns of that only with the next epoch, so the run must stall.
+    package func forgetChild(at position: UInt32) {
+        guard let record = record(at: position), record.isPending else { return }
+        byteCount -= record.byteCount
+        records.remove(at: index(of: position))
+    }
+
     /// What the function waits for at the position has come.
     package func complete(
         _ position: UInt32, _ value: Payload? = nil, failure: String = "", hasUsedUpAttempts: Bool = false,

@@ -18,6 +18,8 @@ extension WorkflowContext {
     /// When a child fails, no other one begins, the running ones are cancelled, and the call throws its error once they have ended.
     /// Completed children are not undone. Throws `WorkflowFailure` before any child starts if two of them get the same id.
     ///
+    /// An id that has a run of the same input already gets that run's outcome, as with `child(_:_:id:)`.
+    ///
     /// - Parameters:
     ///   - limit: how many run at a time, from 1 to 1,000. Nil: 1,000. A call that has begun keeps its number.
     ///   - options: of each child, as for `child(_:_:id:options:)`.
@@ -58,15 +60,21 @@ extension WorkflowContext {
             let (text, key) = (try stored(input, as: "the input of child \"\(id)\"").text, C.runKey.text(for: input))
             items.append(ChildBatch.Item(id: id, input: text, key: key.isEmpty ? nil : key))
         }
-        let (batches, encodedOptions) = (ChildBatch.divide(items), try options(asked, ofChild: ids[0])?.encoded())
+        var itemOptions = try options(asked, ofChild: ids[0])
+        // A batch is a new run with the newest rules, so a run whose children do not join has to say so.
+        if ownExecution?.run.format.joinsChildren == false, asked.idReuse == nil || asked.idReuse == .allow {
+            itemOptions = RunOptions.allowingReuse(itemOptions)
+        }
+        let (batches, encodedOptions) = (ChildBatch.divide(items), itemOptions?.encoded())
         // With 10 batches or more at a time, a slow child holds up only a small part of the work.
         let share = max(1, limit / 10)
         let results = try await mapInTasks(batches.count, limit: limit / share) { index -> [C.Output] in
             let input = ChildBatch.Input(
                 type: C.workflowType, version: C.version, options: encodedOptions, limit: share, items: batches[index])
+            let id = "\(ChildBatch.workflowType)/\(Call.stored(batches[index][0].id))"
             let record = try await self.record(
-                ofChild: ChildBatch.workflowType, version: ChildBatch.version, try JSON.encode(input),
-                id: "\(ChildBatch.workflowType)/\(Call.stored(batches[index][0].id))", nil)
+                ofChild: ChildBatch.workflowType, version: ChildBatch.version, try JSON.encode(input), id: id,
+                idSuffix: self.suffix(ofBatch: id), nil)
             var outputs: [C.Output] = []
             for item in try ChildBatch.records(of: input.items, in: record) {
                 outputs.append(try await self.result(of: item, TypedErrors(C.Failure.self)))
@@ -74,6 +82,12 @@ extension WorkflowContext {
             return outputs
         }
         return results.flatMap { $0 }
+    }
+
+    /// Another call may divide the same children in another way. So each batch has an id of its own, and only its children join.
+    private func suffix(ofBatch id: String) -> String {
+        guard let execution = ownExecution, execution.run.format.joinsChildren else { return "" }
+        return "@" + execution.nextKeys(for: "batch \(execution.run.uuid) \(id)")
     }
 }
 

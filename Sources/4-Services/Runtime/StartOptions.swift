@@ -34,7 +34,8 @@ public struct StartOptions: Sendable {
     public var runTimeout: Duration?
     /// Before the code begins. An update ends it early.
     public var delay: Duration?
-    /// Nil: the id runs once. A start with the same type and input gets that run, and any other one is refused. For a child: `allow`.
+    /// Nil: the id runs once. A start with the same type and input gets that run, and any other one is refused. A child with
+    /// another type or input stalls its parent.
     public var idReuse: IDReuse?
     /// A running workflow of the id is terminated, and the new one starts in the same step.
     public var terminatesRunning: Bool
@@ -69,7 +70,7 @@ extension RunOptions {
             priorityKey: Int32(clamping: options.priority.key), fairnessKey: options.priority.fairnessKey,
             fairnessWeight: options.priority.fairnessWeight)
         switch options.idReuse {
-        // For a child the two are the same, and nodes below protocol level 11 know only this value.
+        // Nodes below protocol level 11 know only this value, so the caller sets `allow` where the two differ.
         case nil, .allow: idReuse = .unspecified
         case .unlessCompleted: idReuse = .unlessCompleted
         case .reject: idReuse = .reject

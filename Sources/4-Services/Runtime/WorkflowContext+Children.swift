@@ -17,7 +17,10 @@ extension WorkflowContext {
     ///
     /// If the call or this run is cancelled, so is the child, and the call waits for its end. The end of this run cancels it, too.
     ///
-    /// - Parameter id: the child's workflow id. One run of an id at a time.
+    /// If the id has a run with the same type and input already, the call *joins* it: it gets that run's outcome, and never cancels
+    /// it. If the id stands for another request, this run stalls. Give `options.idReuse` to run an id again.
+    ///
+    /// - Parameter id: the child's workflow id, which stands for one request.
     @concurrent
     public func child<C: Workflow>(_ workflow: C.Type, _ input: C.Input, id: String) async throws -> C.Output {
         try await child(workflow, input, id: id, options: StartOptions())
@@ -25,7 +28,8 @@ extension WorkflowContext {
 
     /// As `child(_:_:id:)`, with the options of a start.
     ///
-    /// Throws `StepFailed` if the child times out, or if the cluster refuses an option, such as `terminatesRunning`.
+    /// Throws `StepFailed` if the child times out, or if the cluster refuses an option, such as `terminatesRunning`. A child with
+    /// `idReuse` joins no run: it throws `StepFailed` while its id is running, or if that option forbids another run.
     @concurrent
     public func child<C: Workflow>(_ workflow: C.Type, _ input: C.Input, id: String, options: StartOptions) async throws
         -> C.Output
@@ -38,7 +42,8 @@ extension WorkflowContext {
 
     /// Starts a workflow as a child of this one, exactly once, and returns when it has started.
     ///
-    /// Throws `StepFailed` when a workflow with this id is running already.
+    /// If the id has a run with the same type and input already, the call starts nothing, and `policy` does not apply to that run.
+    /// If the id stands for another request, this run stalls.
     @concurrent
     public func startChild<C: Workflow>(
         _ workflow: C.Type, _ input: C.Input, id: String, onParentEnd policy: ParentEndPolicy = .abandon
@@ -112,14 +117,19 @@ extension WorkflowContext {
 
     func options(_ asked: StartOptions, ofChild id: String) throws -> RunOptions? {
         try requireStorable(Array(asked.memo.keys) + Array(asked.searchAttributes.keys) + [asked.priority.fairnessKey])
-        do { return try RunOptions(ofChild: asked) } catch {
+        let made: RunOptions?
+        do { made = try RunOptions(ofChild: asked) } catch {
             throw StepFailed(step: id, attempts: 1, message: describe(error))
         }
+        return asked.idReuse == .allow && ownExecution?.run.format.joinsChildren == true
+            ? RunOptions.allowingReuse(made) : made
     }
 
+    /// - Parameter idSuffix: only the child's workflow id has it, so a replay may compute another one.
     func record(
         ofChild type: String, version: UInt32, on queue: String = WorkflowContext.swiftQueue, _ payload: Payload,
-        id: String, _ options: RunOptions?, _ parentEnd: ParentEnd = .unspecified, key: String = ""
+        id: String, idSuffix: String = "", _ options: RunOptions?, _ parentEnd: ParentEnd = .unspecified,
+        key: String = ""
     ) async throws -> HistoryEvent {
         var header: [UInt8] = []
         if let execution = ownExecution, execution.run.format.callsObjects {
@@ -129,7 +139,7 @@ extension WorkflowContext {
         return try await awaited(Call(parentEnd == .unspecified ? .child : .childStart, id)) { run, epoch, claim in
             .delegation(
                 .init(
-                    run: run, epoch: epoch, position: claim.position, key: id, workflowID: id, type: type,
+                    run: run, epoch: epoch, position: claim.position, key: id, workflowID: id + idSuffix, type: type,
                     version: version,
                     taskQueue: queue, input: payload, parentEnd: parentEnd, call: claim.marks, options: options,
                     header: header, runKey: key))
@@ -148,6 +158,12 @@ extension ParentEnd {
 }
 
 extension RunOptions {
+    package static func allowingReuse(_ options: RunOptions?) -> RunOptions {
+        var reusing = options ?? RunOptions()
+        reusing.idReuse = .allow
+        return reusing
+    }
+
     fileprivate init?(ofChild options: StartOptions) throws {
         for case let timeout? in [options.timeout, options.runTimeout] where timeout <= .zero {
             throw WorkflowFailure("the child has not started, because its timeout is not positive: use nil for none")

@@ -15,9 +15,6 @@ extension RunOptions {
             }
         }
         let made = RunOptions(options, memo: memo, searchAttributes: attributes)
-        guard options.idReuse == .allow else { return made }
-        var reusing = made ?? RunOptions()
-        reusing.idReuse = .allow
-        return reusing
+        return options.idReuse == .allow ? RunOptions.allowingReuse(made) : made
     }
 }

@@ -56,7 +56,7 @@ extension Auditor {
                 let begun = evidence.traces(of: Effect(.start, tag)).map(\.run)
                 let text = "child \(tag) of \(parent.name)"
                 if begun.count > 1 { report(.messagesArriveOnce, "\(text) has begun as \(begun.map(\.name))") }
-                if step.end?.eventType == .startChildWorkflowExecutionFailed, !evidence.wasReset(parent),
+                if step.end?.eventType == .startChildWorkflowExecutionFailed, !evidence.wasReset(parent), !step.mayJoin,
                     let child = begun.first
                 {
                     report(.messagesArriveOnce, "the start of \(text) has failed, and has begun \(child.name)")
@@ -107,7 +107,7 @@ extension Evidence {
         return runs(of: parentID).compactMap { run in
             func stepOfChild(in run: Run) -> Run.Step? {
                 run.steps.first {
-                    $0.child?.workflowID == child.workflowID && $0.end == nil
+                    $0.child?.workflowID == child.workflowID && $0.end == nil && !$0.isJoined
                         && ($0.childRunID.map { $0 == child.start.firstExecutionRunID }
                             ?? ($0.child?.input == (self[child.start.firstExecutionRunID] ?? child).start.input))
                 }

@@ -100,6 +100,8 @@ extension Run.Step {
         switch end?.attributes {
         case .childWorkflowExecutionCompletedEventAttributes(let end): (end.workflowExecution?.runID ?? "", .completed)
         case .childWorkflowExecutionFailedEventAttributes(let end): (end.workflowExecution?.runID ?? "", .failed)
+        // A parent that withdraws from a joined child records this, and the child continues.
+        case .childWorkflowExecutionCanceledEventAttributes where isJoined: nil
         case .childWorkflowExecutionCanceledEventAttributes(let end): (end.workflowExecution?.runID ?? "", .canceled)
         case .childWorkflowExecutionTerminatedEventAttributes(let end):
             (end.workflowExecution?.runID ?? "", .terminated)

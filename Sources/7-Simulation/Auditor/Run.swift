@@ -17,6 +17,8 @@ package struct Run {
         var end: Temporal.HistoryEvent?
         /// The first run of a child whose start is recorded.
         var childRunID: String?
+        /// Somebody else has started that run, and this one has only joined it.
+        var isJoined = false
         /// The first run of the workflow that an operation's handler has started.
         var handlerRunID: String?
         /// The number of an activity's last attempt.
@@ -40,6 +42,9 @@ package struct Run {
                 nil
             }
         }
+
+        /// The child gets the run that its id has already, or is refused.
+        var mayJoin: Bool { child.map { Temporal.text(ofHeader: "raftoral-join", in: $0.header) != nil } ?? false }
 
         var signal: Temporal.SignalExternalWorkflowExecutionInitiatedEventAttributes? {
             if case .signalExternalWorkflowExecutionInitiatedEventAttributes(let signal) = begin.attributes {
@@ -78,6 +83,7 @@ package struct Run {
             case .childWorkflowExecutionStartedEventAttributes(let child):
                 if let place = places[child.initiatedEventID] {
                     steps[place].childRunID = child.workflowExecution?.runID
+                    steps[place].isJoined = Temporal.text(ofHeader: "raftoral-join", in: child.header) == "\"joined\""
                 }
             case .activityTaskStartedEventAttributes(let start):
                 if let place = places[start.scheduledEventID] { steps[place].attempt = start.attempt }

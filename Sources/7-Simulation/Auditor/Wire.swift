@@ -14,6 +14,12 @@ extension Temporal {
         return decoded?.payloads.first.map { String(decoding: $0.data, as: UTF8.self) } ?? ""
     }
 
+    /// The data of one field of a `temporal.api.common.v1.Header`, which has the shape of a memo.
+    static func text(ofHeader name: String, in header: [UInt8]) -> String? {
+        guard let field = (try? Temporal.Memo(decoding: header))?.fields[name] else { return nil }
+        return (try? Temporal.Payload(decoding: field)).map { String(decoding: $0.data, as: UTF8.self) }
+    }
+
     /// The events of a `temporal.api.history.v1.History`; none when the bytes are not one.
     package static func events(of history: [UInt8]) -> [Temporal.HistoryEvent] {
         (try? NumberedFields(history[...]).all(1).map { try Temporal.HistoryEvent(decoding: Array($0)) }) ?? []

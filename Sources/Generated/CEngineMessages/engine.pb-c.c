@@ -13756,7 +13756,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[91] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[92] =
 {
   {
     "run_id",
@@ -14850,6 +14850,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "joiners",
+    1210,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_joiners),
+    offsetof(Raftoral__Engine__ExecutionState, joiners),
+    &raftoral__engine__parent_execution__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -14894,6 +14906,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   75,   /* field[75] = is_cancelled_after_end */
   89,   /* field[89] = is_of_restored */
   87,   /* field[87] = is_taken_by_sdk */
+  91,   /* field[91] = joiners */
   25,   /* field[25] = last_completion_result */
   70,   /* field[70] = late_operations */
   48,   /* field[48] = lent_index */
@@ -14944,7 +14957,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   79,   /* field[79] = wait_marker_event_id */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[27 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[28 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -14973,7 +14986,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 760, 88 },
   { 780, 89 },
   { 830, 90 },
-  { 0, 91 }
+  { 1210, 91 },
+  { 0, 92 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -14983,10 +14997,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  91,
+  92,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  27,  raftoral__engine__execution_state__number_ranges,
+  28,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -16306,7 +16320,7 @@ const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor 
   (ProtobufCMessageInit) raftoral__engine__parent_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_child__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_child__field_descriptors[10] =
 {
   {
     "initiated_event_id",
@@ -16404,22 +16418,49 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_child__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_joined",
+    1210,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingChild, is_joined),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_withdrawn",
+    1211,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingChild, is_withdrawn),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_child__field_indices_by_name[] = {
   5,   /* field[5] = asks_for_slot */
   2,   /* field[2] = execution */
   0,   /* field[0] = initiated_event_id */
+  8,   /* field[8] = is_joined */
   6,   /* field[6] = is_lost */
   7,   /* field[7] = is_reminded */
+  9,   /* field[9] = is_withdrawn */
   4,   /* field[4] = parent_close_policy */
   1,   /* field[1] = started_event_id */
   3,   /* field[3] = workflow_type */
 };
-static const ProtobufCIntRange raftoral__engine__pending_child__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_child__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 400, 6 },
-  { 0, 8 }
+  { 1210, 8 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor =
 {
@@ -16429,10 +16470,10 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor =
   "Raftoral__Engine__PendingChild",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingChild),
-  8,
+  10,
   raftoral__engine__pending_child__field_descriptors,
   raftoral__engine__pending_child__field_indices_by_name,
-  2,  raftoral__engine__pending_child__number_ranges,
+  3,  raftoral__engine__pending_child__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_child__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -17100,7 +17141,7 @@ const ProtobufCMessageDescriptor raftoral__engine__awaited_family__descriptor =
   (ProtobufCMessageInit) raftoral__engine__awaited_family__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[9] =
 {
   {
     "id",
@@ -17198,25 +17239,39 @@ static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_joined",
+    1210,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageAnswer, is_joined),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__message_answer__field_indices_by_name[] = {
   6,   /* field[6] = followers */
   0,   /* field[0] = id */
   3,   /* field[3] = imported_count */
+  8,   /* field[8] = is_joined */
   7,   /* field[7] = kept_milliseconds */
   5,   /* field[5] = known_index */
   4,   /* field[4] = order */
   1,   /* field[1] = outcome */
   2,   /* field[2] = run_id */
 };
-static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[5 + 1] =
+static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 340, 4 },
   { 360, 5 },
   { 400, 6 },
   { 600, 7 },
-  { 0, 8 }
+  { 1210, 8 },
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor =
 {
@@ -17226,10 +17281,10 @@ const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor =
   "Raftoral__Engine__MessageAnswer",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MessageAnswer),
-  8,
+  9,
   raftoral__engine__message_answer__field_descriptors,
   raftoral__engine__message_answer__field_indices_by_name,
-  5,  raftoral__engine__message_answer__number_ranges,
+  6,  raftoral__engine__message_answer__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__message_answer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -38,7 +38,7 @@ public enum ParentEnd: ProtobufEnum {
 
 /// Whether a workflow id whose last run has ended may start again.
 public enum IdReuse: ProtobufEnum {
-    /// The id runs once: a repetition gets its run. For a child, and below protocol level 11: allow.
+    /// The id runs once: a repetition gets its run. Allow below protocol level 11, and for the child of a run from before level 12.
     case unspecified
     case unlessCompleted
     case reject

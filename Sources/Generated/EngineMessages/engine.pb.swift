@@ -6311,6 +6311,8 @@ public struct ExecutionState: ComparedByEncoding {
     public var abandonedSteps: [String]
     /// The last completions from other groups that its chain has taken.
     public var takenDeliveries: [Int64]
+    /// From protocol level 12 on: the runs that have joined it as their child.
+    public var joiners: [ParentExecution]
     public var standalone: Optional<Standalone>
     /// From protocol level 9 on.
     /// only those that had heartbeat details or changed options.
@@ -6334,7 +6336,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, failureVerdict: FailureVerdict = .unspecified, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, decidedStep: DecidedStep? = nil, objectCall: ObjectCall? = nil, madeCalls: MadeCalls? = nil, passedTimeout: RunTimeout? = nil, hasOnlyWaited: Bool = false, isTakenBySdk: Bool = false, chosenIDs: ChosenIDs? = nil, isOfRestored: Bool = false, abandonedSteps: [String] = [], takenDeliveries: [Int64] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, failureVerdict: FailureVerdict = .unspecified, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, decidedStep: DecidedStep? = nil, objectCall: ObjectCall? = nil, madeCalls: MadeCalls? = nil, passedTimeout: RunTimeout? = nil, hasOnlyWaited: Bool = false, isTakenBySdk: Bool = false, chosenIDs: ChosenIDs? = nil, isOfRestored: Bool = false, abandonedSteps: [String] = [], takenDeliveries: [Int64] = [], joiners: [ParentExecution] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -6413,6 +6415,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.isOfRestored = isOfRestored
         self.abandonedSteps = abandonedSteps
         self.takenDeliveries = takenDeliveries
+        self.joiners = joiners
         self.standalone = standalone
         self.failedActivities = failedActivities
         self.failedActivitiesEventID = failedActivitiesEventID
@@ -6540,6 +6543,7 @@ extension ExecutionState: ProtobufMessage {
             isOfRestored: raw.pointee.is_of_restored != 0,
             abandonedSteps: try FieldReader.list(raw.pointee.n_abandoned_steps, raw.pointee.abandoned_steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.ExecutionState.abandoned_steps") },
             takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
+            joiners: try FieldReader.list(raw.pointee.n_joiners, raw.pointee.joiners) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.joiners") },
             standalone: try Standalone.load(raw),
             failedActivities: try FieldReader.list(raw.pointee.n_failed_activities, raw.pointee.failed_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.failed_activities") },
             failedActivitiesEventID: raw.pointee.failed_activities_event_id,
@@ -6555,6 +6559,7 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.joiners.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1210, since: mark) } }
         if self.failureVerdict.rawValue != 0 { writer.varint(830, UInt64(truncatingIfNeeded: self.failureVerdict.rawValue)) }
         if self.isOfRestored { writer.varint(780, self.isOfRestored ? 1 : 0) }
         for element in self.abandonedSteps.reversed() { writer.text(760, element) }
@@ -7472,8 +7477,13 @@ public struct PendingChild: ComparedByEncoding {
     public var isLost: Bool
     /// It was found ended, and has been asked for its end again.
     public var isReminded: Bool
+    /// From protocol level 12 on.
+    /// the run was there before, so this parent only hears of its end.
+    public var isJoined: Bool
+    /// The code gave it up before the answer to its start said whether it is joined.
+    public var isWithdrawn: Bool
 
-    public init(initiatedEventID: Int64 = 0, startedEventID: Int64 = 0, execution: Temporal.WorkflowExecution, workflowType: String = "", parentClosePolicy: Temporal.ParentClosePolicy = .unspecified, asksForSlot: Bool = false, isLost: Bool = false, isReminded: Bool = false) {
+    public init(initiatedEventID: Int64 = 0, startedEventID: Int64 = 0, execution: Temporal.WorkflowExecution, workflowType: String = "", parentClosePolicy: Temporal.ParentClosePolicy = .unspecified, asksForSlot: Bool = false, isLost: Bool = false, isReminded: Bool = false, isJoined: Bool = false, isWithdrawn: Bool = false) {
         self.initiatedEventID = initiatedEventID
         self.startedEventID = startedEventID
         self.execution = execution
@@ -7482,6 +7492,8 @@ public struct PendingChild: ComparedByEncoding {
         self.asksForSlot = asksForSlot
         self.isLost = isLost
         self.isReminded = isReminded
+        self.isJoined = isJoined
+        self.isWithdrawn = isWithdrawn
     }
 }
 
@@ -7507,11 +7519,15 @@ extension PendingChild: ProtobufMessage {
             parentClosePolicy: Temporal.ParentClosePolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.parent_close_policy.rawValue)),
             asksForSlot: raw.pointee.asks_for_slot != 0,
             isLost: raw.pointee.is_lost != 0,
-            isReminded: raw.pointee.is_reminded != 0)
+            isReminded: raw.pointee.is_reminded != 0,
+            isJoined: raw.pointee.is_joined != 0,
+            isWithdrawn: raw.pointee.is_withdrawn != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isWithdrawn { writer.varint(1211, self.isWithdrawn ? 1 : 0) }
+        if self.isJoined { writer.varint(1210, self.isJoined ? 1 : 0) }
         if self.isReminded { writer.varint(401, self.isReminded ? 1 : 0) }
         if self.isLost { writer.varint(400, self.isLost ? 1 : 0) }
         if self.asksForSlot { writer.varint(6, self.asksForSlot ? 1 : 0) }
@@ -7972,8 +7988,10 @@ public struct MessageAnswer: ComparedByEncoding {
     public var knownIndex: LogIndex
     /// To an expiry question: for how long the caller keeps the call at least.
     public var keptMilliseconds: Int64
+    /// To the start of a child, as in PendingChild.
+    public var isJoined: Bool
 
-    public init(id: Int64 = 0, outcome: MessageOutcome = .unspecified, runID: String = "", importedCount: Int32 = 0, order: OrderAnswer? = nil, followers: [[UInt8]] = [], knownIndex: LogIndex = 0, keptMilliseconds: Int64 = 0) {
+    public init(id: Int64 = 0, outcome: MessageOutcome = .unspecified, runID: String = "", importedCount: Int32 = 0, order: OrderAnswer? = nil, followers: [[UInt8]] = [], knownIndex: LogIndex = 0, keptMilliseconds: Int64 = 0, isJoined: Bool = false) {
         self.id = id
         self.outcome = outcome
         self.runID = runID
@@ -7982,6 +8000,7 @@ public struct MessageAnswer: ComparedByEncoding {
         self.followers = followers
         self.knownIndex = knownIndex
         self.keptMilliseconds = keptMilliseconds
+        self.isJoined = isJoined
     }
 }
 
@@ -8007,11 +8026,13 @@ extension MessageAnswer: ProtobufMessage {
             order: try FieldReader.message(raw.pointee.order),
             followers: try FieldReader.list(raw.pointee.n_followers, raw.pointee.followers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
             knownIndex: try FieldReader.identifier(raw.pointee.known_index, "raftoral.engine.MessageAnswer.known_index"),
-            keptMilliseconds: raw.pointee.kept_milliseconds)
+            keptMilliseconds: raw.pointee.kept_milliseconds,
+            isJoined: raw.pointee.is_joined != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.isJoined { writer.varint(1210, self.isJoined ? 1 : 0) }
         if self.keptMilliseconds != 0 { writer.varint(600, UInt64(truncatingIfNeeded: self.keptMilliseconds)) }
         for element in self.followers.reversed() { writer.bytes(400, element) }
         if self.knownIndex.rawValue != 0 { writer.varint(360, UInt64(truncatingIfNeeded: self.knownIndex.rawValue)) }
@@ -8170,7 +8191,7 @@ public struct ChildEnd: ComparedByEncoding {
     public var run: LogIndex
     /// For its history.
     public var event: Temporal.HistoryEvent
-    /// From protocol level 10 on: the workflow of `run`, if that has joined a call.
+    /// From protocol level 10 on: the workflow of `run`, if that has only joined the child.
     public var joinerID: String
 
     public init(run: LogIndex = 0, event: Temporal.HistoryEvent, joinerID: String = "") {
@@ -8254,6 +8275,7 @@ extension Adoption: ProtobufMessage {
 public struct ParentClosed: ComparedByEncoding {
     /// The first run of its chain.
     public var child: Temporal.WorkflowExecution
+    /// Abandon: the sender has joined the child, and no longer needs its end.
     public var policy: Temporal.ParentClosePolicy
 
     public init(child: Temporal.WorkflowExecution, policy: Temporal.ParentClosePolicy = .unspecified) {

@@ -145,6 +145,8 @@ private struct Clerk<State: Model> {
     func obey(_ order: Value, at place: String) async throws -> Value {
         let (key, id, start) = (order[1].text ?? "", order[2]["id"].text, StartOptions(order[2]))
         let childID = "child \(place) of \(context.workflowID)"
+        // The next run, and that of a reset, start their children under the same ids again.
+        let reuse = StartOptions(idReuse: .allow)
         switch order[0].text {
         case "step": try await context.step("effect", id: place, retry: .none) { try effect(key) }
         case "look": try await context.step("look", id: place, isReadOnly: true) { try effect("look") }
@@ -161,12 +163,14 @@ private struct Clerk<State: Model> {
         case "abroad": return .list(try await context.call(Abroad.obey, key: key, order[3].list, id: id))
         case "read": return try Value(encoding: await context.read(Own.self, key: key))
         case "read abroad": return try Value(encoding: await context.read(Abroad.self, key: key))
-        case "child": return .list(try await context.child(Script<State>.self, order[1].list, id: childID))
-        case "detach": try await context.startChild(Script<State>.self, order[1].list, id: childID)
+        case "child":
+            return .list(try await context.child(Script<State>.self, order[1].list, id: childID, options: reuse))
+        case "detach": try await context.startChild(Script<State>.self, order[1].list, id: childID, options: reuse)
         case "again": try await context.continueAsNew(input: order[1].list)
         case "map":
             var count = 0
-            let results = try await context.children(Script<State>.self, order[1].list.map(\.list), limit: 2) { _ in
+            let inputs = order[1].list.map(\.list)
+            let results = try await context.children(Script<State>.self, inputs, limit: 2, options: reuse) { _ in
                 count += 1
                 return "item \(count) of \(childID)"
             }

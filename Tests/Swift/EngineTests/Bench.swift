@@ -34,6 +34,13 @@ final class Bench {
         return result
     }
 
+    /// Applies a command of a Swift run.
+    func apply(swift command: Command) {
+        index = LogIndex(rawValue: index.rawValue + 1)
+        _ = machine.apply(command, ApplyContext(group: .firstWorkflows, index: index, timeMilliseconds: now))
+        XCTAssertNil(machine.runInconsistency())
+    }
+
     // MARK: - Clients
 
     var request = Temporal.StartWorkflowExecutionRequest(

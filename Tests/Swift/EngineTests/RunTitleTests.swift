@@ -23,7 +23,9 @@ final class RunTitleTests: XCTestCase {
     func test_onlyTheIDsOfOurSDKsNameItemsAndBatches() {
         XCTAssertEqual(RunTitle(workflowID: "re-size-\(key)-17").text, "re-size, item 17")
         XCTAssertEqual(RunTitle(workflowID: "map-\(key)-from-500").text, "map, items from 500")
-        XCTAssertEqual(RunTitle(workflowID: "raftoral/children/ada").text, "children, from \"ada\"")
+        for suffix in ["", "@0199c82c-c000-7000-8000-000000000001"] {
+            XCTAssertEqual(RunTitle(workflowID: "raftoral/children/ada" + suffix).text, "children, from \"ada\"")
+        }
         for id in ["", "-", "order-17", "\(key)-1", "resize-\(key)", "other-\(key)-1", "raftoral/object/Section/a/b"] {
             XCTAssertTrue(RunTitle(workflowID: id, type: "resize").isOrdinary, id)
         }

@@ -64,7 +64,7 @@ struct Wallet: DurableObject {
             }
         }
         methods.on(Self.relay) { key, _, context in
-            try await context.child(Deposits.self, [.init(key: key, cents: 1)], id: "relay of \(context.key)")
+            try await context.child(Deposits.self, [.init(key: key, cents: 1)], id: "relay to \(key)")
                 .description
         }
     }

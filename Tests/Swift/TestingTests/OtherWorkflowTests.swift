@@ -10,7 +10,9 @@ private struct Launcher: Workflow {
         try await context.startChild(Listener.self, "to ", id: "signalled")
         try await context.send(Listener.word, "child", to: "signalled")
         try await context.sleep(for: .seconds(60))
-        do { try await context.startChild(Listener.self, "", id: "abandoned") } catch let error as StepFailed {
+        do {
+            try await context.startChild(Listener.self, "", id: "abandoned", options: .init(idReuse: .allow))
+        } catch let error as StepFailed {
             return error.message
         }
         return "started twice"

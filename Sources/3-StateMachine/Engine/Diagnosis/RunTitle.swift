@@ -5,7 +5,8 @@ import RaftoralTemporalMessages
 /// What the user's code calls a run. The ids of calls, items and batches are made by our SDKs, and mean nothing to people.
 package struct RunTitle: Sendable {
     private static let uuidByteCount = 36
-    /// The type of a batch of Swift's `children`. Its id adds `/` and the id of its first child.
+    /// The type of a batch of Swift's `children`. Its id adds `/` and the id of its first child, and from protocol level 12
+    /// on `@` and a UUID.
     private static let swiftBatchType = "raftoral/children"
 
     private let workflowID: String
@@ -69,7 +70,10 @@ package struct RunTitle: Sendable {
         if let itemNumber { return "\(name), item \(itemNumber)" }
         guard isBatch else { return workflowID }
         if type == Self.swiftBatchType {
-            return "children, from \(ValueText.quoted(String(workflowID.dropFirst(type.count + 1))))"
+            var first = Array(workflowID.utf8.dropFirst(type.utf8.count + 1))[...]
+            let rest = first.dropLast(Self.uuidByteCount)
+            if rest.last == UInt8(ascii: "@"), Self.isUUID(first.suffix(Self.uuidByteCount)) { first = rest.dropLast() }
+            return "children, from \(ValueText.quoted(String(decoding: first, as: UTF8.self)))"
         }
         return summary.isEmpty ? "map, items from \(Self.batch(workflowID)?.first ?? 0)" : ValueText.line(summary)
     }
@@ -103,7 +107,11 @@ package struct RunTitle: Sendable {
 
     /// Our SDKs derive their keys as UUIDs of version 5.
     private static func isKey(_ bytes: ArraySlice<UInt8>) -> Bool {
-        bytes.count == uuidByteCount && bytes[bytes.startIndex + 14] == UInt8(ascii: "5")
+        isUUID(bytes) && bytes[bytes.startIndex + 14] == UInt8(ascii: "5")
+    }
+
+    private static func isUUID(_ bytes: ArraySlice<UInt8>) -> Bool {
+        bytes.count == uuidByteCount
             && bytes.enumerated().allSatisfy {
                 [8, 13, 18, 23].contains($0) ? $1 == UInt8(ascii: "-") : $1.hexDigitValue != nil
             }

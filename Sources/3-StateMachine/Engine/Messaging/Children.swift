@@ -30,6 +30,7 @@ package struct ChildPart: RunPart {
         guard let index = childIndex(ofEvent: start.initiatedEventID) else { return }
         run.state.children[index].startedEventID = eventID
         run.state.children[index].execution.runID = start.workflowExecution?.runID ?? ""
+        run.state.children[index].isJoined = JoinHeader(in: start.header) == .joined
     }
 
     /// Open children of one run.
@@ -99,12 +100,18 @@ package struct ChildPart: RunPart {
     // MARK: - The parent's side
 
     func didStart(
-        _ runID: String, _ child: Temporal.StartChildWorkflowExecutionCommandAttributes, _ initiatedID: Int64,
+        _ answer: MessageAnswer, _ child: Temporal.StartChildWorkflowExecutionCommandAttributes, _ initiatedID: Int64,
         _ change: inout Change
     ) {
-        guard run.isRunning, let index = childIndex(ofEvent: initiatedID) else { return }
-        run.state.children[index].execution.runID = runID
-        run.record(child.startedEvent(runID: runID, initiatedID, in: run.namespaceName), &change)
+        guard run.isRunning, let index = childIndex(ofEvent: initiatedID) else {
+            if answer.isJoined, !run.isRunning { leave(.init(workflowID: child.workflowID, runID: answer.runID)) }
+            return
+        }
+        run.state.children[index].execution.runID = answer.runID
+        run.state.children[index].isJoined = answer.isJoined
+        let isWithdrawn = open[index].isWithdrawn
+        run.record(child.startedEvent(answer, initiatedID, in: run.namespaceName), &change)
+        if isWithdrawn, let index = childIndex(ofEvent: initiatedID) { withdraw(at: index, &change) }
     }
 
     /// The child has begun on the source of an import.
@@ -112,7 +119,7 @@ package struct ChildPart: RunPart {
         _ runID: String, _ child: Temporal.StartChildWorkflowExecutionCommandAttributes, _ initiatedID: Int64,
         _ change: inout Change
     ) {
-        didStart(runID, child, initiatedID, &change)
+        didStart(MessageAnswer(outcome: .done, runID: runID), child, initiatedID, &change)
         let execution = Temporal.WorkflowExecution(workflowID: child.workflowID, runID: runID)
         run.outbox.sendFirst([.init(adopting: PendingChild(initiatedEventID: initiatedID, execution: execution))])
         guard !run.isRunning, child.parentClosePolicy != .abandon else { return }
@@ -134,8 +141,12 @@ package struct ChildPart: RunPart {
 
     /// The parent hears of the end of the last run of a chain, the children of that of their parent.
     func notifyParentAndChildren(_ end: EventAttributes) {
-        for child in open where child.parentClosePolicy != .abandon && !child.execution.runID.isEmpty {
-            run.outbox.send(.parentClosed(.init(child: child.execution, policy: child.parentClosePolicy)))
+        for child in open where !child.execution.runID.isEmpty {
+            if child.isJoined {
+                leave(child.execution)
+            } else if child.parentClosePolicy != .abandon {
+                run.outbox.send(.parentClosed(.init(child: child.execution, policy: child.parentClosePolicy)))
+            }
         }
         guard run.successor == nil, let parent = run.state.parent, let event = childEnd(end, parent.initiatedEventID)
         else {
@@ -202,6 +213,7 @@ package struct ChildPart: RunPart {
             for index in run.state.children.indices
             where run.state.children[index].initiatedEventID == started.initiatedEventID {
                 run.state.children[index].startedEventID = past.id
+                run.state.children[index].isJoined = JoinHeader(in: started.header) == .joined
                 if let execution = started.workflowExecution { run.state.children[index].execution = execution }
             }
         default: return
@@ -226,10 +238,11 @@ package struct ChildPart: RunPart {
 }
 
 extension Temporal.StartChildWorkflowExecutionCommandAttributes {
-    func startedEvent(runID: String, _ initiatedID: Int64, in namespace: String) -> EventAttributes {
+    func startedEvent(_ answer: MessageAnswer, _ initiatedID: Int64, in namespace: String) -> EventAttributes {
         .childWorkflowExecutionStarted(
             namespace: namespace, initiatedEventID: initiatedID,
-            workflowExecution: .init(workflowID: workflowID, runID: runID), workflowType: workflowType, header: header)
+            workflowExecution: .init(workflowID: workflowID, runID: answer.runID), workflowType: workflowType,
+            header: answer.isJoined ? JoinHeader.joined.added(to: header) : header)
     }
 
     /// The same start as a client asks for it.

@@ -152,6 +152,7 @@ package struct Deliveries {
         request.requestID = "\(parent.execution.runID)/\(parent.initiatedEventID)"
         request.userMetadata = message.userMetadata
         let isCall = engine.objects.isCall(request)
+        if !isCall, let answer = join(request, for: parent, &change) { return answer }
         if isCall || engine.rules.delaysChildren && !change.injectedBugs.contains(.ignoresDelaysOfChildren) {
             guard request.takeDelayFromHeader() else { return MessageAnswer(outcome: .refused) }
         }
@@ -173,6 +174,9 @@ package struct Deliveries {
     }
 
     func deliver(_ closed: ParentClosed, from parent: ParentExecution, _ change: inout Change) {
+        if closed.policy == .abandon, change.rules.joinsChildren {
+            return remove(joiner: parent, of: closed.child, &change)
+        }
         guard let child = current(closed.child), child.isRunning, isParent(parent, of: child) else {
             reached("a parent close policy finds its child ended or taken over")
             return
@@ -263,9 +267,13 @@ package struct Deliveries {
             engine.update(sender, &change) { $0.buffer(event, $1) }
         }
         if case .startChild(let child)? = message.content, answer.outcome == .done {
-            engine.update(sender, &change) { $0.children.didStart(answer.runID, child, message.initiatedEventID, &$1) }
+            engine.update(sender, &change) { $0.children.didStart(answer, child, message.initiatedEventID, &$1) }
         } else if sender.isRunning, let event = event(for: answer, to: message) {
-            engine.update(sender, &change) { $0.record(event, &$1) }
+            engine.update(sender, &change) { sender, change in
+                sender.record(event, &change)
+                guard case .startChildWorkflowExecutionFailedEventAttributes(let failed) = event else { return }
+                sender.swift.stallIfRefused(failed, change)
+            }
         }
     }
 
@@ -273,7 +281,7 @@ package struct Deliveries {
         let (namespace, initiatedID, outcome) = (engine.scope.name, message.initiatedEventID, answer.outcome)
         return switch message.content {
         case .startChild(let child) where outcome == .done:
-            child.startedEvent(runID: answer.runID, initiatedID, in: namespace)
+            child.startedEvent(answer, initiatedID, in: namespace)
         case .startChild(let child):
             .startChildWorkflowExecutionFailed(
                 namespace: namespace, workflowID: child.workflowID, workflowType: child.workflowType,

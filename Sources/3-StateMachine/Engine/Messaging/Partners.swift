@@ -37,7 +37,7 @@ extension ExecutionCommand.SettleWaits: EngineCommand {
                     ?? run.operations.open.contains { $0.scheduledEventID == partner.eventID && $0.isLost }
                 return switch partner.fate {
                 case .alive: isLost
-                case .unconfirmed: true
+                case .unconfirmed: child?.isJoined != true || isLost
                 case .ended: !isLost || child?.isReminded == false
                 case .gone: !isLost
                 case .unspecified, .unrecognized: false
@@ -61,7 +61,8 @@ extension ChildPart {
         run.state.children[index].isLost = false
         let child = open[index]
         switch partner.fate {
-        case .unconfirmed: run.outbox.send(.childConfirmed(child.execution))
+        // Only the parent that has started a child confirms it.
+        case .unconfirmed: if !child.isJoined { run.outbox.send(.childConfirmed(child.execution)) }
         case .ended where !child.isReminded:
             run.state.children[index].isReminded = true
             run.outbox.send(.adoption(.init(child: child, runID: partner.lastRunID)))

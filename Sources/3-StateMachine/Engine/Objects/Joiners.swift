@@ -4,7 +4,7 @@ import RaftoralTemporalMessages
 
 // A workflow that starts a call whose id exists gets that call as its child. Only the call's parent can cancel it.
 extension CallPart {
-    /// Workflows that await one call besides its parent. A further one cannot start it.
+    /// Workflows that await one call or one child besides its parent. A further one cannot start it.
     static let joinerCountMax = 1_000
 
     var hasRoomForJoiner: Bool { !run.isRunning || joiners.count < Self.joinerCountMax }
@@ -12,13 +12,8 @@ extension CallPart {
 
     /// The caller gets the end of the call, at once if it has ended. A later run of a caller's workflow takes its place.
     func join(_ caller: ParentExecution, _ change: inout Change) {
-        func isReplaced(_ known: ParentExecution) -> Bool {
-            known.execution.workflowID.isExactly(caller.execution.workflowID)
-                && (known.run < caller.run
-                    || known.run == caller.run && known.initiatedEventID == caller.initiatedEventID)
-        }
-        run.state.objectCall?.joiners.removeAll(where: isReplaced)
-        if let parent = run.state.parent, isReplaced(parent) {
+        run.state.objectCall?.joiners.removeAll(where: caller.replaces)
+        if let parent = run.state.parent, caller.replaces(parent) {
             run.state.parent = caller
             // The history of the new parent has the start, or gets it from the answer.
             run.state.parent?.isUnconfirmed = parent.isUnconfirmed && caller.isUnconfirmed
@@ -30,14 +25,8 @@ extension CallPart {
             // This caller cannot keep the call.
             run.outbox.send(.callNotice(caller))
         }
-        if !run.isRunning { reportEnd(to: caller) }
+        if !run.isRunning { run.children.reportEnd(toJoiner: caller) }
     }
 
-    func reportEndToJoiners() { joiners.forEach(reportEnd) }
-
-    private func reportEnd(to caller: ParentExecution) {
-        guard let end = run.history.last.flatMap({ run.children.childEnd($0, caller.initiatedEventID) }) else { return }
-        let event = Temporal.HistoryEvent(eventType: end.eventType, attributes: end)
-        run.outbox.send(.childEnd(.init(run: caller.run, event: event, joinerID: caller.execution.workflowID)))
-    }
+    func reportEndToJoiners() { joiners.forEach(run.children.reportEnd(toJoiner:)) }
 }

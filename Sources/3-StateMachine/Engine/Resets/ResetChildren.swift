@@ -127,10 +127,10 @@ extension Resets {
             run.children.didEnd(end, &change)
             return nil
         }
-        if last.call.isOne {
+        if last.call.isOne || child.isJoined {
             let caller = ParentExecution(
                 run: run.id.index, initiatedEventID: child.initiatedEventID, execution: run.execution)
-            engine.update(last, &change) { $0.call.join(caller, &$1) }
+            join(last, caller, &change)
             return nil
         }
         link(last, to: run.id.index, initiatedBy: child.initiatedEventID, &change)
@@ -143,10 +143,10 @@ extension Resets {
         switch lastRun(
             of: child.execution, from: adoption.runID, in: engine.scope, followsIndexes: false, engine.lookUp)
         {
-        case .found(let last) where last.call.isOne:
+        case .found(let last) where last.call.isOne || child.isJoined:
             var caller = parent
             caller.initiatedEventID = child.initiatedEventID
-            engine.update(last, &change) { $0.call.join(caller, &$1) }
+            join(last, caller, &change)
             return MessageAnswer(outcome: .done)
         case .found(let last)
         where last.state.parent?.execution.workflowID.isExactly(parent.execution.workflowID) == true:
@@ -157,6 +157,12 @@ extension Resets {
             return MessageAnswer(
                 outcome: .continued, runID: runID, importedCount: adoption.importedCount + (isImported ? 1 : 0))
         case .found, .unread, .gone: return MessageAnswer(outcome: .notFound)
+        }
+    }
+
+    private func join(_ last: Execution, _ joiner: ParentExecution, _ change: inout Change) {
+        engine.update(last, &change) { last, change in
+            if last.call.isOne { last.call.join(joiner, &change) } else { last.joins.add(joiner) }
         }
     }
 

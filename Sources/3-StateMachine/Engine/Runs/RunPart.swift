@@ -102,6 +102,7 @@ extension Execution {
         visitor.visit(ending, &value)
         visitor.visit(chosenIDs, &value)
         visitor.visit(restored, &value)
+        visitor.visit(joins, &value)
     }
 
     @inline(__always)

@@ -10,7 +10,7 @@ extension SwiftCommands {
         _ delegation: Command.Delegation, of run: Execution, _ function: WorkflowRun, _ change: inout Change
     ) throws(CommandRejection) -> CommandResult {
         if delegation.withdraws {
-            engine.update(run, &change) { $0.swift.withdraw(at: delegation.position, $1) }
+            engine.update(run, &change) { $0.swift.withdraw(at: delegation.position, &$1) }
             return .recorded
         }
         var record = HistoryEvent(
@@ -38,6 +38,13 @@ extension SwiftCommands {
             do { try child.add(options, parent: run, engine.rules) } catch {
                 return fail(record, because: "\(error)", in: run, &change)
             }
+            command.attributes = .startChildWorkflowExecutionCommandAttributes(child)
+        }
+        if case .startChildWorkflowExecutionCommandAttributes(var child)? = command.attributes,
+            run.swift.joins(delegation)
+        {
+            child.header = JoinHeader.allowed.added(to: child.header)
+            child.workflowIDReusePolicy = .rejectDuplicate
             command.attributes = .startChildWorkflowExecutionCommandAttributes(child)
         }
         if engine.rules.queuesSwiftSteps { command.giveKey(to: delegation, of: run) }
@@ -131,12 +138,11 @@ extension Temporal.Command {
 
 extension SwiftPart {
     /// Cancels the activity or the awaited child at this position of the code, unless it has ended.
-    fileprivate func withdraw(at position: UInt32, _ change: borrowing Change) {
+    fileprivate func withdraw(at position: UInt32, _ change: inout Change) {
         guard let record = run.function?.record(at: position), record.isPending else { return }
         if record.kind == .child {
-            let cancel = Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes(
-                workflowID: record.key, childWorkflowOnly: true, reason: "its parent undoes its work")
-            return run.outbox.send(cancel, 0, [], change)
+            if let index = indexOfJoiningChild(record) { return run.children.withdraw(at: index, &change) }
+            return run.children.cancelOwnChild(record.key, change)
         }
         guard record.kind == .activity, let index = run.activities.open.index(of: record.delegationID, change.rules),
             run.activities[index].cancelRequestedEventID == 0
@@ -157,9 +163,9 @@ extension SwiftPart {
         return end.failure + (limitsReuse ? ", or has ended and `idReuse` forbids another" : "")
     }
 
-    /// The position in the code that waits for this end.
-    func position(of end: DelegationEnd) -> UInt32? {
-        switch run.history[end.startEventID] {
+    /// The position in the code of the activity or the child that this event has asked for.
+    func position(ofWork eventID: Int64) -> UInt32? {
+        switch run.history[eventID] {
         case .activityTaskScheduledEventAttributes(let activity): HistoryEvent.position(of: activity.activityID)
         case .startChildWorkflowExecutionInitiatedEventAttributes(let child):
             HistoryEvent.position(of: HistoryEvent.childStartID(in: child.control) ?? child.control)

@@ -95,6 +95,8 @@ package struct SwiftPart: RunPart {
             complete(HistoryEvent.position(of: fired.timerID), nil, "", index, time)
         case .childWorkflowExecutionStartedEventAttributes(let child):
             complete(position(ofUnawaitedChild: child.initiatedEventID), .null, "", index, time)
+        case .startChildWorkflowExecutionFailedEventAttributes(let failed) where isRefusedJoin(failed):
+            if let position = position(ofWork: failed.initiatedEventID) { run.function?.forgetChild(at: position) }
         case .externalWorkflowExecutionSignaledEventAttributes(let sent):
             complete(HistoryEvent.position(of: sent.control), .null, "", index, time)
         case .signalExternalWorkflowExecutionFailedEventAttributes(let unsent):
@@ -143,7 +145,8 @@ package struct SwiftPart: RunPart {
         default:
             guard let end = DelegationEnd(event.attributes) else { return }
             complete(
-                position(of: end), end.value, failure(of: end), index, time, hasUsedUpAttempts: end.hasUsedUpAttempts)
+                position(ofWork: end.startEventID), end.value, failure(of: end), index, time,
+                hasUsedUpAttempts: end.hasUsedUpAttempts)
         }
     }
 

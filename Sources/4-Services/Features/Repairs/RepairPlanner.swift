@@ -218,6 +218,9 @@ struct RepairPlanner {
         plan.close()
         if judgesCalls { try calls.check(call: run, steps, from: point.eventID, &plan) }
         plan.checkWanted(run, onlyCompensates: onlyCompensates)
+        if !run.isRunning, !run.joins.all.isEmpty {
+            plan.doubt(.unhandled, "Other workflows have joined this one, and may have acted on its outcome.")
+        }
         if plan.keptStepCount > 0, run.state.isUnresolved, !onlyCompensates, try family.isOvertaken(run) {
             plan.doubt(.wanted, "A later run of its schedule may have done the work that its results call for.")
         }
@@ -393,9 +396,9 @@ struct RepairPlanner {
                 guard let risk = point.riskOfReviving(step) else { continue }
                 repair.plan.doubt(.unhandled, risk, hasConsent: options.names(step))
             } else if own.plan.brokenConditions.contains(SafetyCondition.hasKey.rawValue)
-                || step.isCall && step.eventID == point.failedStep?.eventID && !own.plan.runID.isEmpty
+                || (step.isCall || step.mayJoin) && step.eventID == point.failedStep?.eventID && !own.plan.runID.isEmpty
             {
-                // The call still exists, so the code would only get the same failure again.
+                // The call or the child still exists, so the code would only get the same failure again.
                 repair.plan.add(risks: [], against: own.plan.brokenConditions)
                 // The plan lists no steps yet, so it must not advise a dismissal.
                 repair.plan.isAccidental = true

@@ -63,6 +63,8 @@ struct RunStep {
     var isSwiftChild = false
     /// The child is a call of an object. A second start joins it.
     var isCall = false
+    /// A second start of the child joins it, and so gets its first outcome.
+    var mayJoin = false
     /// A saga has made the call to undo an earlier one.
     var isUndoingCall = false
     /// A Swift saga has run it as a compensation, which need not be bound to a step.
@@ -151,6 +153,11 @@ struct RunSteps {
             if let record, record.kind == .step { read(step: record, key: keys?[record] ?? "", id) }
             readBeginning(event, id)
             readProgress(event, id)
+            if case .startChildWorkflowExecutionFailedEventAttributes(let failed) = event,
+                run.swift.isRefusedJoin(failed)
+            {
+                forget(failed.initiatedEventID)
+            }
             if let record, let begunID = timeline.firstEvent(afterBeginningOf: record.position) {
                 change(id) { $0.begunID = min($0.begunID, begunID) }
             }
@@ -268,7 +275,8 @@ struct RunSteps {
                 guard !$0.isCall else { return }
                 $0.inheritsKeys =
                     HeaderFields(step.header)[HeaderFields.keysName] != nil && (isOfFunction || !$0.isSwiftChild)
-                $0.hasSingleUseID = step.workflowIDReusePolicy == .rejectDuplicate
+                $0.mayJoin = JoinHeader(in: step.header) == .allowed
+                $0.hasSingleUseID = step.workflowIDReusePolicy == .rejectDuplicate && !$0.mayJoin
             }
         case .nexusOperationScheduledEventAttributes(let step):
             add(.operation, step.operation, step.service, id)
@@ -377,6 +385,13 @@ struct RunSteps {
         indexes[id] = all.count
         let taskID = timeline.tasks.last?.eventID ?? id
         all.append(RunStep(kind: kind, name: name, key: key, eventID: id, taskID: taskID, begunID: id))
+    }
+
+    /// The code has never heard of this step's end, and makes the call again.
+    private mutating func forget(_ eventID: Int64) {
+        guard let index = indexes.removeValue(forKey: eventID) else { return }
+        all.remove(at: index)
+        for later in index..<all.count { indexes[all[later].eventID] = later }
     }
 
     private mutating func change(_ eventID: Int64, _ body: (inout RunStep) -> Void) {

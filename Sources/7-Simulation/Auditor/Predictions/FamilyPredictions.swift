@@ -36,6 +36,13 @@ struct FamilyPredictions {
         guard let child = step.childRunID.flatMap({ all.evidence[$0] }), all.auditor.predicts(child),
             !all.traffic.hasGoneBack
         else { return }
+        guard !step.isJoined else {
+            let expect = all.expect(.idsFollowPolicy, step.begin, of: parent)
+            expect.that(step.mayJoin, else: "has joined \(child.name) without asking for that")
+            expect.equal("type", child.start.workflowType, asked.workflowType)
+            expect.equal("input", Temporal.text(of: child.start.input), Temporal.text(of: asked.input))
+            return
+        }
         let start = Temporal.StartWorkflowExecutionRequest(
             workflowID: asked.workflowID, workflowType: asked.workflowType, taskQueue: asked.taskQueue,
             input: asked.input,

@@ -5,6 +5,7 @@ extension Drill {
     static let ofSwiftCode: [Drill] = [
         SwiftStage.drill("swiftSteps", SwiftCase.ofSteps + SwiftCase.ofPauses + SwiftCase.ofSagas),
         SwiftStage.drill("swiftMessages", SwiftCase.ofMessages + SwiftCase.ofChildren + SwiftCase.ofActivities),
+        SwiftStage.drill("swiftJoins", SwiftCase.ofJoins),
         SwiftStage.drill("swiftRuns", SwiftCase.ofReplays + SwiftCase.ofCalls),
         SwiftStage.drill("swiftControls", SwiftCase.ofPausedRuns + SwiftCase.ofValidators + SwiftCase.ofOptions),
     ]

@@ -17,7 +17,7 @@ extension SwiftCase {
                 try await run.expect(outcome) { try await context.child(SwiftHelper.self, input, id: input) }
             }
             try await run.expect("new in version 2") {
-                try await context.child(SwiftHelper.Second.self, "new", id: "echo")
+                try await context.child(SwiftHelper.Second.self, "new", id: "echo", options: .init(idReuse: .allow))
             }
             try await run.expect("slowxy") {
                 try await context.children(SwiftHelper.self, ["slow", "x", "y"]) { $0 }.joined()
@@ -59,7 +59,7 @@ extension SwiftCase {
         code("sending") { context, run in
             try await context.startChild(SwiftHelper.self, "wait", id: "receiver")
             try await run.expect("receiver failed 1") {
-                try await context.startChild(SwiftHelper.self, "echo", id: "receiver")
+                try await context.startChild(SwiftHelper.self, "echo", id: "receiver", options: .init(idReuse: .allow))
             }
             for id in ["nobody", run.id] {
                 try await run.expect("number failed 1") { try await context.send(number, 1, to: id) }

@@ -109,7 +109,7 @@ final class MessageChecker {
 
     private func check(_ event: Temporal.HistoryEvent, of run: Execution, _ progress: inout Progress) {
         switch event.attributes {
-        case .childWorkflowExecutionStartedEventAttributes(let start)?:
+        case .childWorkflowExecutionStartedEventAttributes(let start)? where JoinHeader(in: start.header) != .joined:
             require(.childBegan(parent: name(run.state.runID), eventID: start.initiatedEventID), before: run)
         case .startChildWorkflowExecutionFailedEventAttributes(let failed)?:
             guard facts[.childBegan(parent: name(run.state.runID), eventID: failed.initiatedEventID)] != nil else {

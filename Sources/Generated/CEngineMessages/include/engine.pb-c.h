@@ -3795,6 +3795,11 @@ struct  Raftoral__Engine__ExecutionState
   size_t n_taken_deliveries;
   int64_t *taken_deliveries;
   /*
+   * from protocol level 12 on: the runs that have joined it as their child
+   */
+  size_t n_joiners;
+  Raftoral__Engine__ParentExecution **joiners;
+  /*
    * From protocol level 9 on.
    */
   /*
@@ -3858,7 +3863,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, RAFTORAL__ENGINE__FAILURE_VERDICT__FAILURE_VERDICT_UNSPECIFIED, 0,NULL, 0,NULL, 0, 0, NULL, NULL, NULL, NULL, 0, 0, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, RAFTORAL__ENGINE__FAILURE_VERDICT__FAILURE_VERDICT_UNSPECIFIED, 0,NULL, 0,NULL, 0, 0, NULL, NULL, NULL, NULL, 0, 0, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -4231,10 +4236,21 @@ struct  Raftoral__Engine__PendingChild
    * it was found ended, and has been asked for its end again
    */
   protobuf_c_boolean is_reminded;
+  /*
+   * From protocol level 12 on.
+   */
+  /*
+   * the run was there before, so this parent only hears of its end
+   */
+  protobuf_c_boolean is_joined;
+  /*
+   * the code gave it up before the answer to its start said whether it is joined
+   */
+  protobuf_c_boolean is_withdrawn;
 };
 #define RAFTORAL__ENGINE__PENDING_CHILD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_child__descriptor) \
-    , 0, 0, NULL, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__PARENT_CLOSE_POLICY__PARENT_CLOSE_POLICY_UNSPECIFIED, 0, 0, 0 }
+    , 0, 0, NULL, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__PARENT_CLOSE_POLICY__PARENT_CLOSE_POLICY_UNSPECIFIED, 0, 0, 0, 0, 0 }
 
 
 typedef enum {
@@ -4454,10 +4470,14 @@ struct  Raftoral__Engine__MessageAnswer
    * to an expiry question: for how long the caller keeps the call at least
    */
   int64_t kept_milliseconds;
+  /*
+   * to the start of a child, as in PendingChild
+   */
+  protobuf_c_boolean is_joined;
 };
 #define RAFTORAL__ENGINE__MESSAGE_ANSWER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__message_answer__descriptor) \
-    , 0, RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, NULL, 0,NULL, 0, 0 }
+    , 0, RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, NULL, 0,NULL, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__StoredAnswer
@@ -4542,7 +4562,7 @@ struct  Raftoral__Engine__ChildEnd
    */
   Temporal__Api__History__V1__HistoryEvent *event;
   /*
-   * from protocol level 10 on: the workflow of `run`, if that has joined a call
+   * from protocol level 10 on: the workflow of `run`, if that has only joined the child
    */
   char *joiner_id;
 };
@@ -4579,6 +4599,9 @@ struct  Raftoral__Engine__ParentClosed
    * the first run of its chain
    */
   Temporal__Api__Common__V1__WorkflowExecution *child;
+  /*
+   * abandon: the sender has joined the child, and no longer needs its end
+   */
   Temporal__Api__Enums__V1__ParentClosePolicy policy;
 };
 #define RAFTORAL__ENGINE__PARENT_CLOSED__INIT \

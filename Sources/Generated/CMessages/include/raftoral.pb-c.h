@@ -312,7 +312,7 @@ typedef enum _Raftoral__WorkflowStatus {
  */
 typedef enum _Raftoral__IdReuse {
   /*
-   * the id runs once: a repetition gets its run. For a child, and below protocol level 11: allow
+   * The id runs once: a repetition gets its run. Allow below protocol level 11, and for the child of a run from before level 12.
    */
   RAFTORAL__ID_REUSE__ID_REUSE_UNSPECIFIED = 0,
   RAFTORAL__ID_REUSE__ID_REUSE_UNLESS_COMPLETED = 1,

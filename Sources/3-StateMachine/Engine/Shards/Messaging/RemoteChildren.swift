@@ -25,15 +25,13 @@ extension Execution {
 
 extension OutboxPart {
     /// The other shard has answered the start of a child. The parent may have been reset or have ended meanwhile.
-    /// - Parameter runID: empty if the start has failed.
     func conclude(
         start remote: RemoteMessage, of child: Temporal.StartChildWorkflowExecutionCommandAttributes, at place: Int,
-        runID: String,
-        _ change: inout Change
+        _ answer: MessageAnswer, _ change: inout Change
     ) {
-        completeAdoptions(ofChild: remote.message.initiatedEventID, runID: runID)
-        guard !runID.isEmpty else { return }
-        let execution = Temporal.WorkflowExecution(workflowID: child.workflowID, runID: runID)
+        completeAdoptions(ofChild: remote.message.initiatedEventID, answer)
+        guard !answer.runID.isEmpty, !answer.isJoined else { return }
+        let execution = Temporal.WorkflowExecution(workflowID: child.workflowID, runID: answer.runID)
         if run.isRunning || child.parentClosePolicy == .abandon {
             guard remote.sender.isUnconfirmed, !remote.isHandedOver else { return }
             insertRemote(.childConfirmed(execution), after: remote, at: place, &change)

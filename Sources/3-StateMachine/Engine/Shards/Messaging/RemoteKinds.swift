@@ -93,7 +93,7 @@ extension Deliveries {
         switch remote.message.content {
         case .startChild(let child):
             engine.update(sender, &change) {
-                $0.outbox.conclude(start: remote, of: child, at: place, runID: answer.runID, &$1)
+                $0.outbox.conclude(start: remote, of: child, at: place, answer, &$1)
             }
             report(answer, to: remote.message, of: sender, &change)
         case .loan(let loan): conclude(loan, of: sender, answer, &change)

@@ -136,13 +136,15 @@ extension OutboxPart {
     }
 
     /// The adoptions of a child whose start was in flight have waited behind that start for its run id, which is empty if it failed.
-    func completeAdoptions(ofChild initiatedID: Int64, runID: String) {
+    func completeAdoptions(ofChild initiatedID: Int64, _ answer: MessageAnswer) {
+        let runID = answer.runID
         for place in remote.indices.reversed() {
             guard case .adoption(var adoption)? = remote[place].message.content,
                 adoption.child.initiatedEventID == initiatedID
             else { continue }
             reached("an adoption hears the answer to a child's start in flight")
             (adoption.child.execution.runID, adoption.runID) = (runID, runID)
+            adoption.child.isJoined = answer.isJoined
             run.state.remoteOutbox[place].message.content = .adoption(adoption)
             if runID.isEmpty { removeRemote(at: place) }
         }

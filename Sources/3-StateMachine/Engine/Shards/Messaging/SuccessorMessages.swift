@@ -41,7 +41,7 @@ extension OutboxPart {
     /// A child that has started after its parent's end is terminated before this run can ask for its id.
     func conclude(echo: RemoteMessage, at place: Int, _ answer: MessageAnswer, _ change: inout Change) {
         guard case .startChild(let child)? = echo.message.content, child.parentClosePolicy == .terminate,
-            !answer.runID.isEmpty
+            !answer.runID.isEmpty, !answer.isJoined
         else { return }
         reached("a successor ends a child that starts after its parent's end")
         let closed = ParentClosed(child: .init(workflowID: child.workflowID, runID: answer.runID), policy: .terminate)

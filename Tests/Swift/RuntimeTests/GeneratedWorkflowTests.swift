@@ -24,7 +24,8 @@ final class GeneratedWorkflowTests: XCTestCase {
         print("drawn workflows: \(counts.sorted { $0.key < $1.key }.map { "\($0.value) \($0.key)" })")
         XCTAssertGreaterThan(counts["ended", default: 0], 10 * counts["stalled", default: 0])
         for kind in [
-            "stalled after an edit", "ended after an edit", "reached a limit", "with a cancelled parent", "took a new order",
+            "stalled after an edit", "ended after an edit", "reached a limit", "with a cancelled parent",
+            "took a new order",
         ] {
             XCTAssertGreaterThan(counts[kind, default: 0], 0, kind)
         }

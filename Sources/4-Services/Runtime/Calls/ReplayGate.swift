@@ -155,10 +155,12 @@ final class ReplayGate {
         let followsNewOrder = calls.isReordered && !execution.calls.keepsOrder
         let mayComeLater = !holdsCalls && !isDelayed && (followsNewOrder || execution.run.isRepaired)
         // A loop that sleeps between its items has yet to reach the others.
-        let isLoopAsleep = followsNewOrder && execution.openWaits.contains { position in
-            execution.run.record(at: position).map { $0.kind == .timer && $0.isPending && calls.admits(Call($0)) }
-                == true
-        }
+        let isLoopAsleep =
+            followsNewOrder
+            && execution.openWaits.contains { position in
+                execution.run.record(at: position).map { $0.kind == .timer && $0.isPending && calls.admits(Call($0)) }
+                    == true
+            }
         let isBlocked = execution.hasWaits || execution.turns?.holdsTasks == true
         guard isBlocked, admitted.isEmpty, !mayComeLater, !isLoopAsleep else { return false }
         // The task that has made the missed call is not away if it has made another one.
@@ -175,7 +177,8 @@ final class ReplayGate {
             return "asks for it at another place. Keep the order of tasks, and of the choices of a select"
         }
         let asked = held.keys.filter { $0 > missed.position }.min() ?? held.keys.min()
-        return asked.flatMap { held[$0] }.map { "asks for the \($0.call.title)" } ?? "waits for something else before it"
+        return asked.flatMap { held[$0] }.map { "asks for the \($0.call.title)" }
+            ?? "waits for something else before it"
     }
 
     private func admits(_ new: Held, at position: UInt32, before missed: UInt32) -> Bool {

@@ -13,6 +13,8 @@ package struct WorkerOptions: Sendable {
     package var identity = ""
     package var host = ""
     package var processID = ""
+    /// The simulator lowers it, for a worker of the previous release.
+    package var protocolLevel = Version.protocolLevel
 
     package init() {}
 }
@@ -72,6 +74,6 @@ final class WorkerContext {
             namespace: namespace, key: key(of: shard), workflows: registry.codes,
             leaseMilliseconds: options.leaseMilliseconds, runCountMax: UInt32(runCountMax),
             byteCountMax: UInt64(byteCountMax), heldRunIDs: held, identity: options.identity, host: options.host,
-            processID: options.processID, sdk: "raftoral-swift \(Version.text)", protocolLevel: Version.protocolLevel)
+            processID: options.processID, sdk: "raftoral-swift \(Version.text)", protocolLevel: options.protocolLevel)
     }
 }

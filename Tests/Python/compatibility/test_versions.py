@@ -1,6 +1,8 @@
 """Nodes of the previous release beside those of this version, in use. `make versions` builds that release from git and runs this."""
 
 import asyncio
+import collections
+import concurrent.futures
 import json
 import pathlib
 import random
@@ -23,6 +25,8 @@ from compatibility.recorder import Recorder
 from compatibility.replayed_rows import changed_rows, rows_of
 from compatibility.upgrades import Cluster, exchange, lead, listed_levels, wait_for_own_level
 from compatibility.workflows_in_flight import WorkflowsInFlight
+from faults.order_clients import Shop, audit, kinds_of
+from faults.test_order_workers import Fleet
 from membership.equal_nodes import Site
 from sharding import couriers
 from sharding.groups import Groups
@@ -83,6 +87,40 @@ def test_rolling_upgrade(processes, previous):
     finally:
         cluster.load.stop()
     cluster.check()
+
+
+@pytest.mark.parametrize("workers_first", [False, True])
+def test_swift_workers_and_their_nodes_upgrade_one_by_one(processes, previous, services, tmp_path, workers_first):
+    """Orders are under way in each stage. At the end, the workers go back and forward again."""
+    old_services = Processes(previous.program.with_name("order-service"), tmp_path)
+    nodes = previous.cluster(3)
+    (ledger := tmp_path / "world").touch()
+    shop, fleet = Shop(nodes, ledger.open()), Fleet(old_services, nodes)
+
+    def replace_worker(index, version):
+        fleet.services = version
+        assert fleet.replace(fleet.workers[index], signal.SIGTERM) == 0
+
+    def of_workers(version):
+        return [lambda index=index: replace_worker(index, version) for index in range(3)]
+
+    of_nodes = [lambda index=index: exchange(nodes, index, processes) for index in range(3)] + [lambda: wait_for_own_level(nodes)]
+    upgrade = of_workers(services) + of_nodes if workers_first else of_nodes + of_workers(services)
+    pool, kinds, results = concurrent.futures.ThreadPoolExecutor(30), {}, {}
+    try:
+        for stage in upgrade + of_workers(old_services) + of_workers(services):
+            fleet.await_all()
+            kinds |= (batch := kinds_of(range(len(kinds), len(kinds) + 30)))
+            orders = {name: pool.submit(shop.order, name, kind) for name, kind in batch.items()}
+            concurrent.futures.wait(orders.values(), return_when=concurrent.futures.FIRST_COMPLETED)
+            stage()
+            results.update((name, order.result()) for name, order in orders.items())
+    finally:
+        pool.shutdown(wait=False, cancel_futures=True)
+        fleet.close()
+        old_services.end_all()
+    audit(ledger, kinds, results, lambda _: (0,))
+    assert set(collections.Counter(ledger.read_text().splitlines()).values()) == {1}, "a step was repeated"
 
 
 def test_a_secured_cluster_upgrades_node_by_node(processes, previous, tmp_path):

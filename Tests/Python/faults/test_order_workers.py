@@ -137,8 +137,8 @@ def test_only_the_trapping_run_stalls_and_the_ledger_is_right(processes, service
             fault(finish)
             finish()
             assert fleet.take_trap_count() in (range(1, TRAP_COUNT_MAX + 1) if fault == faults.trap else [0])
-            # A run that reaches a patch while it changes its owner keeps the old code.
-            receipts |= dict.fromkeys(batch, (0,) if fleet.release == 1 else (1,) if fault == faults.kill_the_leader else (0, 1))
+            # Only a run that has met an old worker may skip the patch.
+            receipts |= dict.fromkeys(batch, (0,) if fleet.release == 1 else (0, 1) if fault == faults.deploy else (1,))
             if fault in (faults.deploy, faults.kill_the_leader):
                 requests = collections.Counter(line for line in ledger.read_text().splitlines() if line.split()[1].split("/")[0] in batch)
                 assert set(requests.values()) == {1}, f"{fault.__name__} has repeated a step"

@@ -55,10 +55,12 @@ package final class RemoteOwners {
         var limits = Limits()
         limits.client.resolveMilliseconds = 2_000
         // A worker with little room parks the runs that wait.
+        var options = WorkerOptions()
         if cluster.options.plan?.has(["drill"]) != true {
             limits.workflow.executingRunCountMax = random.pick([2, 8, 1_000]) ?? 1
+            // Every third life is a rollback, whose runs stop storing their attempts.
+            if machine.lives.count % 3 == 2 { options.protocolLevel = Version.contractLevel }
         }
-        var options = WorkerOptions()
         options.identity = "\(machine.host)-\(machine.lives.count + 1)"
         return RemoteRuntime(
             peers: [Self.clusterName], namespace: machine.namespace, registry: registry, environment: environment,

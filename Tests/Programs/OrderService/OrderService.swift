@@ -15,6 +15,7 @@ struct OrderService {
                order-service --stream ID --peers HOST:PORT,... [--after CURSOR]
         Workers and replays take --store FOLDER or --store s3://BUCKET/PREFIX.
         With --objects JSON, it has the code of Objects.swift instead, and --check replays the open runs with that.
+        With --contract-values, a worker has the code of ContractValues.swift instead.
         """
 
     static func main() async throws {
@@ -67,7 +68,11 @@ struct OrderService {
     private static func serveAsWorker(of peers: [HostPort]) async throws {
         var registry = WorkflowRegistry()
         registry.store = try await Interop.store
-        try register(in: &registry)
+        if CommandLine.arguments.contains("--contract-values") {
+            try registry.registerContractValues(peers: peers)
+        } else {
+            try register(in: &registry)
+        }
         let configuration = WorkerConfiguration(peers: peers, namespace: flag("--namespace") ?? "default")
         // Left alone, it ends.
         alarm(3600)

@@ -1,0 +1,1 @@
+"""A value means the same in each language."""

@@ -61,7 +61,8 @@ async function useClient(order) {
   const value = made(shape, texts);
   if (call === "start") return (await remote("describe", order).start(value)).result();
   if (call === "update") return (await remote("update", order).start()).update("value", [value]);
-  if (call === "object") return app.remoteObject(`values-${language}`, { queue }).remoteMethod(shape).of("typescript").call(value);
+  if (call === "object")
+    return app.remoteObject(`values-${language}`, { queue }).remoteMethod(shape).of("typescript").call(value);
   if (call === "result") return described(shape, await (await remote("make", order).start(texts)).result());
   const run = await remote("signal", order).start();
   await run.signal("value", value);

@@ -41,7 +41,12 @@ extension Scalar {
 
 extension Date: Scalar {
     fileprivate static let shape = "time"
-    fileprivate init(text: String) { self.init(timeIntervalSince1970: Double(text)! / 1_000) }
+    /// Seconds since 1970 would be rounded twice, and so miss the date that is nearest to the text.
+    fileprivate init(text: String) {
+        self.init(
+            timeIntervalSinceReferenceDate: (Double(text)! - Self.timeIntervalBetween1970AndReferenceDate * 1_000)
+                / 1_000)
+    }
     fileprivate var text: String { "\(Int((timeIntervalSince1970 * 1_000).rounded()))" }
 }
 

@@ -49,7 +49,7 @@ def made(shape: str, texts: Texts) -> Any:
 
 def described(shape: str, value: Any) -> Texts:
     columns = dict(value) if shape == "record" else {shape: [value]}
-    return {kind: [str(round((one - EPOCH) / MILLISECOND) if kind == "time" else one) for one in column] for kind, column in columns.items()}
+    return {kind: [str((one - EPOCH) // MILLISECOND if kind == "time" else one) for one in column] for kind, column in columns.items()}
 
 
 def define(shape: str, hint: Any) -> None:

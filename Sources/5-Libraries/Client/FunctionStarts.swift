@@ -27,7 +27,7 @@ extension WorkflowClient {
         if id.isEmpty { request.workflowID = request.requestID }
         let values: [Payload]
         do {
-            values = try arguments.map { try JSON.encode($0, datesAsText: true) }
+            values = try arguments.map { try JSON.encode($0) }
         } catch { throw .unreadable("the input of \(function): \(error)") }
         request.input = try await stored(json: values, "the input of \(function)", mayBeForeign: true).flatMap(\.list)
         let runsOnce = !id.isEmpty && options.idReuse == nil && !options.terminatesRunning

@@ -80,7 +80,7 @@ final class ValueTests: XCTestCase {
 
     func test_aDateIsTextThatComesBackEqual() throws {
         func json(_ date: Date) throws -> String {
-            String(decoding: try JSON.encode(date, datesAsText: true).data, as: UTF8.self)
+            String(decoding: try JSON.encode(date).data, as: UTF8.self)
         }
         func date(_ json: String) -> Date? { try? JSON.decode(Date.self, Payload(data: Array(json.utf8))) }
         let newYear = Date(timeIntervalSince1970: 1_798_761_600)
@@ -94,6 +94,25 @@ final class ValueTests: XCTestCase {
             let original = Date(timeIntervalSinceReferenceDate: seconds)
             XCTAssertEqual(date(try json(original)), original)
         }
+    }
+
+    func test_aDecimalIsReadExactlyFromATextOrANumber() throws {
+        enum Line: Codable, Equatable { case item(price: Decimal?, at: Date, link: URL, content: Data) }
+        func read<Value>(_ type: Value.Type, _ json: String) -> Value? {
+            try? JSON.decode(type, Payload(data: Array(json.utf8)))
+        }
+        let exact = try XCTUnwrap(Decimal(string: "1.123456789012345678"))
+        let list = #"[1.123456789012345678, "1.123456789012345678", "-1.50E+3", "0.00"]"#
+        XCTAssertEqual(read([Decimal].self, list), [exact, exact, -1_500, 0])
+        let line = Line.item(price: exact, at: .distantPast, link: URL(filePath: "/a"), content: Data([255]))
+        let json = String(decoding: try JSON.encode([7: [line]]).data, as: UTF8.self)
+        let parts = json.split(separator: exact.description)
+        XCTAssertEqual(read([Int: [Line]].self, "\(parts[0])\"\(exact)\"\(parts[1])"), [7: [line]])
+        let tooLong = "0." + String(repeating: "1", count: 45)
+        for text in ["", "NaN", "12 euros", "1,5", "1.", "1e", "1e400", "1e-400", tooLong] {
+            XCTAssertNil(read(Decimal.self, "\"\(text)\""), text)
+        }
+        XCTAssertNil(read([Double].self, #"["1.5"]"#))
     }
 
     func test_onlyANewRunWritesADateAsText() throws {

@@ -12,7 +12,7 @@ package struct CallRequest {
     package let values: [any Encodable]
     /// The whole workflow id. Nil: the caller has chosen none.
     package let chosenID: String?
-    /// False: the values are written as a client writes the input of an untyped start.
+    /// False: the type that reads the values is unknown, so nothing checks that they come back equal.
     private var isTyped = false
 
     /// Throws `WorkflowFailure` for a key, an id or an option that no call can have.
@@ -62,8 +62,8 @@ package struct CallRequest {
     /// As JSON. Throws for a value that would arrive changed.
     package func arguments() throws -> [Payload] {
         func encode<Value: Encodable>(_ value: Value) throws -> Payload {
-            guard isTyped, Value.self is any Decodable.Type else { return try JSON.encode(value, datesAsText: isTyped) }
-            return try ValueEncoder.encodeExactly(value, datesAsText: true)
+            guard isTyped, Value.self is any Decodable.Type else { return try JSON.encode(value) }
+            return try ValueEncoder.encodeExactly(value)
         }
         return try values.map { try encode($0) }
     }

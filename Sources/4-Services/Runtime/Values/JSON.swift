@@ -10,8 +10,8 @@ package enum JSON {
     static let refusedEncodingText =
         "it has not passed the codec: send it with the codec, or set the codec's acceptsUnencoded"
 
-    /// - Parameter datesAsText: false writes seconds since 2001, which is all that nodes below protocol level 11 read.
-    package static func encode<Value>(_ value: Value, datesAsText: Bool = false) throws -> Payload {
+    /// - Parameter datesAsText: false writes seconds since 2001, as the runs do that began below protocol level 11.
+    package static func encode<Value>(_ value: Value, datesAsText: Bool = true) throws -> Payload {
         // Whole numbers, the results of many steps, are written and read without the machinery for everything else.
         if let number = value as? Int { return Payload(data: Array(String(number).utf8)) }
         if let number = value as? Int64 { return Payload(data: Array(String(number).utf8)) }
@@ -39,12 +39,20 @@ package enum JSON {
             guard payload == .null else { throw WorkflowFailure(unfit: "expected no value, or null") }
             return nothing
         }
-        let decoder = JSONDecoder()
-        decoder.dateDecodingStrategy = .custom { try JSONDate.decode(from: $0) }
         guard let decodable = type as? any Decodable.Type,
-            let value = try decoder.decode(decodable, from: Data(payload.data)) as? Value
+            let value = try decode(decodable, from: Data(payload.data)) as? Value
         else { throw WorkflowFailure("\(type) is not Decodable") }
         return value
+    }
+
+    /// Only a value that does not fit otherwise is searched for decimals in texts. So the usual value pays nothing, and a type that
+    /// tries `Decimal` before `String` still reads a stored text as a text.
+    private static func decode<Value: Decodable>(_ type: Value.Type, from data: Data) throws -> Value {
+        let decoder = JSONDecoder()
+        decoder.dateDecodingStrategy = .custom { try JSONDate.decode(from: $0) }
+        do { return try decoder.decode(type, from: data) } catch is DecodingError {
+            return try decoder.decode(DecimalTexts<Value>.self, from: data).value
+        }
     }
 
     /// Of what is nothing but digits, and certainly fits; nil for all else, although it may be a number.

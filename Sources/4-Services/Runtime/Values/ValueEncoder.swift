@@ -59,7 +59,7 @@ package struct ValueEncoder: Sendable {
         return value
     }
 
-    package static func encodeExactly<Value>(_ value: Value, datesAsText: Bool = false, trustsEquality: Bool = false)
+    package static func encodeExactly<Value>(_ value: Value, datesAsText: Bool = true, trustsEquality: Bool = false)
         throws(UnstorableValue) -> Payload
     {
         let (payload, copy) = try roundTrip(value, datesAsText: datesAsText)

@@ -51,10 +51,10 @@ test("a run stays as strict as it began, and an unknown flag stalls it", async (
     const run = new OneRun();
     await deployed(run, body, { strict });
     const flags = run.all("workflowTaskCompleted")[0].sdkMetadata.langUsedFlags;
-    equal(flags, strict === false ? [3] : [3, 1000]);
+    equal(flags, strict === false ? [4] : [4, 1000]);
     run.signal("go");
     equal("stall" in (await deployed(new OneRun(run.events), body, { strict: strict === false })), strict !== false);
-    flags[0] = 4;
+    flags[0] = 5;
     match((await deployed(run, body)).stall.message, /newer SDK/);
   }
 });

@@ -2,4 +2,4 @@
 
 const { FORMAT_1, LENIENT, Rules } = require("../../SDKs/TypeScript/dist/values/rules");
 
-module.exports = { FORMAT_1, FORMAT_2: new Rules(2, false), LENIENT, STRICT: new Rules(3, true) };
+module.exports = { FORMAT_1, FORMAT_2: new Rules(2, false), FORMAT_3: new Rules(3, true), LENIENT, STRICT: new Rules(4, true) };

@@ -85,7 +85,7 @@ def test_a_wait_outlasts_a_proxy_that_ends_it_unless_the_cluster_is_down(caller,
 def test_a_start_names_the_history_format_unless_another_sdk_may_serve_it(caller, address, player, fields, is_marked):
     assert caller(address, "start", player.name, **fields) == player.name
     header = player.history().history.events[0].workflow_execution_started_event_attributes.header.fields
-    assert ("raftoral-format-3" in header) == ("raftoral-format-2" in header) == is_marked
+    assert [f"raftoral-format-{number}" in header for number in (2, 3, 4)] == [is_marked] * 3
 
 
 @needs_raftoral

@@ -37,17 +37,17 @@ def test_a_run_follows_its_recorded_format_and_stalls_at_an_unknown_one(history,
     async def work(ctx):
         await ctx.sleep(len(history.events))
 
-    assert decide(history, work, strict) is None and flags(history) == [3, 1000][: 1 + strict]
+    assert decide(history, work, strict) is None and flags(history) == [4, 1000][: 1 + strict]
     assert decide(history, work, not strict) is None
     flags(history)[:] = [2, 1000]
     assert "sleep-1 of 3 s" in str(decide(history, work, not strict))
     flags(history)[:] = [2]
     assert decide(history, work) is None
-    flags(history)[:] = [4]
+    flags(history)[:] = [5]
     assert "a newer SDK" in str(decide(history, work))
 
 
-@pytest.mark.parametrize("number", [1, 2, 3])
+@pytest.mark.parametrize("number", [1, 2, 3, 4])
 def test_all_formats_draw_the_same_and_format_1_writes_nothing_new(history, number):
     drawn = []
 

@@ -2,6 +2,7 @@
 
 import contextlib
 import copy
+import decimal
 import functools
 import gc
 import hashlib
@@ -18,6 +19,7 @@ from .plain import Parameters
 from .sets import HAS_FIXED_SEED, with_sorted_sets
 from .stored import columns, notes
 from .stored.annotations import annotations, unwrapped
+from .stored.decimals import with_exact_decimals
 from .stored.defaults import shaped
 from .stored.gaps import check_set_fields, records_in
 from .stored.hints import ANY, Hint, forget_hints, hint_of
@@ -199,6 +201,10 @@ class Rules(Format):
                 if hint is Any or type(value) is hint:
                     return value
             declared = _readable(hint, what)
+            # Calls of objects are read by the newest rules in any run, so the run's own decide what is new.
+            of_run = getattr(pins, "rules", self)
+            if of_run.reads_exact_decimals:
+                text = with_exact_decimals(text, declared)
             if noted:
                 text, noted = notes.translated(text, noted, self.has_dates)
             if (noted or declared.is_json) and (value := columns.read(text, noted, declared, self.refuses_losses)) is not MISSING:
@@ -222,8 +228,7 @@ class Rules(Format):
             has_copy = is_step and (reader.was_exact or "accepted" in reader.notes)
             needs_copy = bool(reader.conversion_count or reader.has_validated) and not has_copy and declared.may_expire
             has_names = declared.records or declared.has_labels or self.checks_changes and declared.reorders_keys
-            # Calls of objects are read by the newest rules in any run, so the run's own decide.
-            may_lose = bool(reader.has_unknown and (pins or is_own) and not may_drop and getattr(pins, "rules", self).keeps_set_fields)
+            may_lose = bool(reader.has_unknown and (pins or is_own) and not may_drop and of_run.keeps_set_fields)
             if needs_copy or may_lose or (reader.conversion_count or reader.incomplete) and has_names:
                 pin = Pin(_recorded(pins, key), reader, self.checks_changes)
                 if needs_copy and pins and pin.is_first:
@@ -235,7 +240,7 @@ class Rules(Format):
             raise quoting(UsageError(f"{what} cannot be read: {problem}. {remedy}"), f"{what} cannot be read. {remedy}") from None
         except Foreign as problem:
             raise Unfit(f"{what} cannot be read in Python: {problem}. Let TypeScript send an array instead") from None
-        except (Problem, ValueError, RecursionError) as problem:
+        except (Problem, ValueError, RecursionError, decimal.InvalidOperation) as problem:
             raise Unfit(f"{what} does not fit its type hint: {problem}") from None
         finally:
             if pauses_collector:
@@ -298,8 +303,9 @@ class Rules(Format):
 
 
 FORMAT_1, FORMAT_2, FORMAT_2_STRICT = Rules(1, False), Rules(2, False), Rules(2, True)
+FORMAT_3, FORMAT_3_STRICT = Rules(3, False), Rules(3, True)
 LENIENT, STRICT = Rules(NEWEST_FORMAT, False), Rules(NEWEST_FORMAT, True)
-_BY_FLAGS = {(): FORMAT_1} | {rules.flags: rules for rules in (FORMAT_1, FORMAT_2, FORMAT_2_STRICT, LENIENT, STRICT)}
+_BY_FLAGS = {(): FORMAT_1} | {rules.flags: rules for rules in (FORMAT_1, FORMAT_2, FORMAT_2_STRICT, FORMAT_3, FORMAT_3_STRICT, LENIENT, STRICT)}
 
 
 def recorded_rules(flags: Sequence[int]) -> Rules:

@@ -1,17 +1,18 @@
 """The table of history formats. A run's first completed workflow task records its format as flags, and the run keeps those rules.
 
-Release 0.5 has written format 1, and release 0.6 format 2. No other module asks for a format's number.
+Release 0.5 has written format 1, release 0.6 format 2, and release 0.7 format 3. No other module asks for a format's number.
 """
 
 from collections.abc import Iterable
 
 from .names import FORMAT_HEADER_PREFIX, SDK_PREFIX
 
-NEWEST_FORMAT = 3
+NEWEST_FORMAT = 4
 # The header of the oldest format that reads references. Schedules have only this one, so that they outlast a rollback.
 REFERENCES_HEADER = f"{FORMAT_HEADER_PREFIX}2"
-# The newest keeps the first task of a run from older workers. The other tells TypeScript's SDK that it may send references.
-FORMAT_HEADERS = REFERENCES_HEADER, f"{FORMAT_HEADER_PREFIX}{NEWEST_FORMAT}"
+# The newest keeps the first task of a run from older workers. That of format 2 tells TypeScript's SDK that it may send references,
+# and that of format 3 tells the node that the input lacks the defaults of parameters.
+FORMAT_HEADERS = tuple(f"{FORMAT_HEADER_PREFIX}{number}" for number in range(2, NEWEST_FORMAT + 1))
 # The server gives the tasks of a run only to workers whose key ends with its format, or a newer one.
 WORKER_KEY_SUFFIX = f"/{SDK_PREFIX}{NEWEST_FORMAT}"
 _STRICT_FLAG = 1_000
@@ -93,6 +94,14 @@ class Format:
         self.has_framework_errors = since_3
         # An agent streams only with `stream=True`, and the signal of an approval must name its call.
         self.has_safe_agents = since_3
+
+        since_4 = number >= 4
+        # A number keeps all its digits under the hint `Decimal`. Without this, it first becomes a float.
+        self.reads_exact_decimals = since_4
+        # The digest of a step's arguments also covers the qualified name of its body.
+        self.compares_bodies = since_4
+        # A step that raises `UsageError` pauses at once. Without this, that is its final failure.
+        self.pauses_on_misuse = since_4
 
         # These are all that the option `strict` decides: values that lose a part, and repeated steps without ids.
         self.refuses_losses = is_strict

@@ -1,14 +1,17 @@
-// The table of history formats: 1 is that of release 0.5, 2 that of release 0.6, and 3 that of all new runs.
+// The table of history formats: 1 is that of release 0.5, 2 that of 0.6, 3 that of 0.7, and 4 that of all new runs.
 // A run keeps the rules with which it began. No other file asks for the number of a format.
 
 import { FORMAT_HEADER_PREFIX, SDK_PREFIX } from "./names";
 import type { Payload } from "./schema";
 
-export const NEWEST_FORMAT = 3;
+export const NEWEST_FORMAT = 4;
 /** Keeps a run only from workers that cannot read references. It suits starts that must outlast a rollback, as those of schedules. */
 export const REFERENCES_HEADER = `${FORMAT_HEADER_PREFIX}2`;
-/** Keep a new run from the workers of older SDKs. By the second, `readers.ts` knows that the run reads references. */
-export const FORMAT_HEADERS = { [FORMAT_HEADER_PREFIX + NEWEST_FORMAT]: {} as Payload, [REFERENCES_HEADER]: {} as Payload };
+/**
+ * The newest keeps a new run from the workers of older SDKs. By that of format 2, `readers.ts` knows that the run reads
+ * references. By that of format 3, the node knows that the input lacks the defaults of parameters.
+ */
+export const FORMAT_HEADERS = Object.fromEntries([2, 3, 4].map((number) => [FORMAT_HEADER_PREFIX + number, {} as Payload]));
 /** The server gives the tasks of a run only to workers whose key ends with its history format, or a newer one. */
 export const WORKER_KEY_SUFFIX = `/${SDK_PREFIX}${NEWEST_FORMAT}`;
 const STRICT_FLAG = 1_000;
@@ -18,11 +21,12 @@ export class Format {
   static recorded(flags: number[]): [number: Format["number"], isStrict: boolean] | undefined {
     const [number = 1, ...others] = flags.filter((flag) => flag !== STRICT_FLAG);
     const isStrict = flags.includes(STRICT_FLAG);
-    return !others.length && (number === 2 || number === 3 || (number === 1 && !isStrict)) ? [number, isStrict] : undefined;
+    const isKnown = number === 2 || number === 3 || number === 4 || (number === 1 && !isStrict);
+    return isKnown && !others.length ? [number, isStrict] : undefined;
   }
 
   constructor(
-    protected readonly number: 1 | 2 | 3,
+    protected readonly number: 1 | 2 | 3 | 4,
     private readonly isStrict: boolean,
   ) {}
 
@@ -77,6 +81,11 @@ export class Format {
   readonly hasFullCodec = this.number >= 3;
   /** A copy can read a history in parts: each part gets a verdict, and no code depends on the commands of later tasks. */
   readonly advancesCopies = this.number >= 3;
+
+  /** Each integer beyond 2^53 is a bigint, unless its notes say otherwise. Without this, only if a number prints other digits. */
+  readonly hasExactIntegers = this.number >= 4;
+  /** A step that throws `UsageError` pauses at once. Without this, that is its final failure. */
+  readonly pausesOnMisuse = this.number >= 4;
 
   /** A value that would lose a part is refused. */
   readonly refusesLosses = this.isStrict;

@@ -7,6 +7,7 @@ import types
 import typing
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import date, datetime
+from decimal import Decimal
 from enum import Enum
 from typing import Annotated, Any, Literal, Self, TypeVar
 
@@ -213,6 +214,10 @@ class Hint:
         members = [member for hint in self._reachable() for member in hint.members]
         classes = [cls for member in members for cls in (member.cls, *map(type, member.literals)) if cls]
         return any(issubclass(cls, Enum) or hasattr(cls, "_fields") for cls in classes)
+
+    @functools.cached_property
+    def has_decimals(self) -> bool:
+        return any(Decimal in hint.classes for hint in self._reachable())
 
     @functools.cached_property
     def is_json(self) -> bool:

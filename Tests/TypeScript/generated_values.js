@@ -33,7 +33,7 @@ const SERIALIZERS = [
   { type: Box, name: "Box", dump: ({ content }) => [content], load: ([content]) => new Box(content) },
   { type: Rounded, name: "Rounded", dump: () => 2, load: (amount) => Object.assign(new Rounded(), { amount }) },
 ];
-const [LENIENT, STRICT] = [false, true].map((isStrict) => new Rules(3, isStrict, SERIALIZERS));
+const [LENIENT, STRICT] = [false, true].map((isStrict) => new Rules(4, isStrict, SERIALIZERS));
 const date = () => new Date(below(2 ** 32) * 1_001 - 2 ** 40);
 const converted = (value, expected) => ({ value, expected, verdict: KEPT, isConverted: true });
 
@@ -109,7 +109,7 @@ function check({ value, expected, verdict }) {
     return;
   }
   // The keys of children follow from these bytes.
-  for (const rules of [FORMAT_2, new Rules(3, false)])
+  for (const rules of [FORMAT_2, new Rules(3, false), new Rules(4, false)])
     assert.equal(encode("Payloads", withoutNotes(payloads(written(rules, value)))).toString("hex"), released);
 }
 

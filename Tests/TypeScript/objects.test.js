@@ -4,7 +4,7 @@ const { deepStrictEqual: equal, match, rejects, throws } = require("node:assert"
 const { test } = require("node:test");
 const { App, Failed } = require("raftoral");
 const { serve } = require("raftoral/testing");
-const { STRICT } = require("./rules");
+const { FORMAT_1, STRICT } = require("./rules");
 const { OneRun } = require("./one_run");
 
 const pack = (...values) => STRICT.pack(values, "a value");
@@ -35,6 +35,10 @@ async function advance(run, app) {
 const call = (stored, ...code) => advance(granted(stored), appOf(...code));
 const look = (ctx) => ctx.state;
 const lookLater = (ctx) => ctx.receive("go").then(() => ctx.state);
+
+test("a long number that release 0.7 has stored in a state stays a number", async () => {
+  equal((await call(FORMAT_1.pack([{ count: 2 ** 60 }], "a state"), { count: 0 }, look)).result, { count: 2 ** 60 });
+});
 
 test("a call reads the last state that has come with its key, and never runs without one", async () => {
   equal((await advance(granted(pack(1), pack(2)), appOf(0, look))).result, 2);

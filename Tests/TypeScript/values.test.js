@@ -4,7 +4,7 @@ const assert = require("node:assert/strict");
 const { randomUUID } = require("node:crypto");
 const { test } = require("node:test");
 const { convert } = require("../../SDKs/TypeScript/dist/wire/codec");
-const { FORMAT_2, LENIENT, STRICT } = require("./rules");
+const { FORMAT_1, FORMAT_2, FORMAT_3, LENIENT, STRICT } = require("./rules");
 
 /** As Zod's array of objects: it drops unknown keys, and calls a function for each absent one. */
 function schemaOf(defaults) {
@@ -66,6 +66,12 @@ test("notes pass a codec that drops metadata", async () => {
   assert.throws(() => STRICT.unpack(packed), /the codec that wrote it/);
   await convert("Payloads", packed, codec, "decode");
   assert.deepEqual(STRICT.unpackAll(packed), [{ hidden: 5n }, 7]);
+});
+
+test("a run of release 0.7 keeps the long numbers that it has read, and those that it writes stay numbers", () => {
+  const unnoted = FORMAT_1.pack([[2 ** 60]], "it");
+  assert.deepEqual([FORMAT_3.unpack(unnoted), STRICT.unpack(unnoted)], [[2 ** 60], [1152921504606847000n]]);
+  assert.deepEqual(STRICT.unpack(FORMAT_3.pack([[2 ** 60]], "it")), [2 ** 60]);
 });
 
 test("a circular reference is refused with its path and its own remedy", () => {

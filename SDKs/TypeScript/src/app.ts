@@ -201,7 +201,7 @@ export class App {
     return new ClassDefinition(
       this,
       options.queue,
-      new Model(name, this.rules.withNotes(true), options.initial, options.schema),
+      new Model(name, this.rules.withNotes(true), options.initial, options.schema, true),
       true,
     );
   }

@@ -52,9 +52,14 @@ function loaded({ name, load }: Serializer, data: unknown): unknown {
   }
 }
 
-/** Without `serializers`, an instance stays as it was dumped. */
-export function parse(text: string, forms: readonly Form[], serializers?: readonly Serializer[], load = loaded): unknown {
-  const top: Entries = { value: parseExactly(text) };
+/** Without `serializers`, an instance stays as it was dumped. `hasExactIntegers` is for text that other writers may have made. */
+export function parse(
+  text: string,
+  forms: readonly Form[],
+  serializers?: readonly Serializer[],
+  { load = loaded, hasExactIntegers = false } = {},
+): unknown {
+  const top: Entries = { value: parseExactly(text, hasExactIntegers) };
   let partCount = forms.length + text.length * PARTS_OF_CHARACTER_MAX;
   for (const form of forms) {
     const [place, kind, name, unshared] = form;

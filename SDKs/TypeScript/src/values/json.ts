@@ -33,14 +33,19 @@ function parseKeys(text: string): unknown {
   return JSON.parse(numbered, (_, value) => (isRecord(value) ? Object.fromEntries(Object.entries(value).map(named)) : value));
 }
 
-/** An integer becomes a bigint if a number would change its digits. Node.js 20 gives a reviver no source text. */
-export function parseExactly(text: string): unknown {
+/**
+ * With `hasExactIntegers`, each integer beyond 2^53 becomes a bigint. Otherwise only those do that a number would print with other
+ * digits, because release 0.7 has stored such numbers without a form. Node.js 20 gives a reviver no source text.
+ */
+export function parseExactly(text: string, hasExactIntegers: boolean): unknown {
+  const isBigint = (digits: string): boolean =>
+    hasExactIntegers ? !Number.isSafeInteger(Number(digits)) : String(Number(digits)) !== digits;
   const rounded = parseKeys(text);
   if (typeof rounded === "string" || !mayHaveLongInteger(text)) return rounded;
   let isInString = false;
   const quoted = text.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
     if (token === '"') isInString = !isInString;
-    return !isInString && /^-?\d{16,}$/.test(token) && String(Number(token)) !== token ? `"${token}"` : token;
+    return !isInString && /^-?\d{16,}$/.test(token) && isBigint(token) ? `"${token}"` : token;
   });
   const merge = (value: unknown, exact: unknown): unknown => {
     if (typeof value === "number" && typeof exact === "string") return BigInt(exact);

@@ -144,18 +144,20 @@ export class Model {
     private readonly rules: Rules,
     private readonly initial?: () => unknown,
     readonly schema?: Schema<unknown>,
+    private readonly isRemote = false,
     private readonly constants = new Defaults((value) => this.completed(value)),
   ) {}
 
   /** The model as a run with these rules sees it. */
   under(rules: Rules): Model {
-    return rules.keepsTypes === this.rules.keepsTypes
+    return rules.keepsTypes === this.rules.keepsTypes && rules.hasExactIntegers === this.rules.hasExactIntegers
       ? this
-      : new Model(this.name, rules.withNotes(true), this.initial, this.schema, this.constants);
+      : new Model(this.name, rules.withNotes(true), this.initial, this.schema, this.isRemote, this.constants);
   }
 
+  /** TypeScript has written the state of an own class, and notes each bigint. Other long integers are numbers of earlier releases. */
   take(stored: Payload): unknown {
-    return this.rules.take(stored);
+    return this.rules.take(stored, this.isRemote && this.rules.hasExactIntegers);
   }
 
   put(value: unknown): Payload {

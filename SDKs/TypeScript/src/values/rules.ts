@@ -64,7 +64,7 @@ export function withNotes(payload: Payload, notes: Notes): Payload {
   return { ...payload, metadata: { ...payload.metadata, [NOTES_KEY]: all } };
 }
 
-function read(payload: Payload, hasDates: boolean, serializers?: readonly Serializer[]): unknown {
+function read(payload: Payload, hasDates: boolean, hasExactIntegers: boolean, serializers?: readonly Serializer[]): unknown {
   const encoding = encodingOf(payload);
   if (payload.metadata[SEALED_NOTES_KEY]) throw new UsageError(`cannot decode a value: ${CODEC_REMEDY}`);
   if (encoding !== "binary/plain" && !encoding.startsWith("json/")) return take(payload);
@@ -73,7 +73,7 @@ function read(payload: Payload, hasDates: boolean, serializers?: readonly Serial
     // Bytes from elsewhere become a Buffer, which fits both types.
     if (encoding === "binary/plain") return forms ? take(payload) : ownBuffer(payload.data);
     const dated = hasDates && dates ? dates.map((place): Form => [place, "Date"]) : [];
-    return parse(payload.data.toString(), dated.concat(forms ?? []), serializers);
+    return parse(payload.data.toString(), dated.concat(forms ?? []), serializers, { hasExactIntegers });
   } catch (error) {
     if (error instanceof Unloadable) throw error;
     throw new Unfit(`a stored value is malformed: ${(error as Error).message}. Send it again as JSON`);
@@ -82,7 +82,7 @@ function read(payload: Payload, hasDates: boolean, serializers?: readonly Serial
 
 /** What two requests are compared by. Dates stay text, as other clients send them, and instances stay as they were dumped. */
 export function comparable(payload: Payload): unknown {
-  return read(payload, false);
+  return read(payload, false, true);
 }
 
 export function issueText({ message, path }: { message: string; path?: readonly unknown[] }): string {
@@ -148,8 +148,9 @@ export class Rules extends Format {
   }
 
   /** Throws `Unfit` for a malformed value, `Unloadable` for want of a serializer, and another `UsageError` for a wrong codec. */
-  take(payload: Payload): unknown {
-    return this.hasNotes || newFormOf(payload) ? read(payload, this.keepsTypes, this.serializers) : take(payload);
+  take(payload: Payload, hasExactIntegers = this.hasExactIntegers): unknown {
+    if (!this.hasNotes && !newFormOf(payload)) return take(payload);
+    return read(payload, this.keepsTypes, hasExactIntegers, this.serializers);
   }
 
   /** Equality sees no private fields, so instances that a serializer tells apart are different. */

@@ -13,8 +13,13 @@ const LISTED_BYTE_COUNT_MAX = 4 << 20;
 const BIGINT_MARK = randomUUID();
 const MARKED_BIGINT = new RegExp(`"${BIGINT_MARK}(-?\\d+)"`, "g");
 
+/** JSON has such a number without an exponent, so readers would take it for an exact integer. */
+function looksLikeBigint(value: number): boolean {
+  return Math.abs(value) > Number.MAX_SAFE_INTEGER && Math.abs(value) < 1e21;
+}
+
 function isPlainLeaf(value: unknown): boolean {
-  if (typeof value === "number") return Number.isFinite(value) && !Object.is(value, -0);
+  if (typeof value === "number") return Number.isFinite(value) && !Object.is(value, -0) && !looksLikeBigint(value);
   return typeof value === "string" || typeof value === "boolean" || value === null;
 }
 
@@ -57,7 +62,7 @@ export class Writer {
   private compareInstances(text: string): void {
     let count = 0;
     const compared = new Set<unknown>();
-    parse(text, this.listed, this.serializers, ({ name, dump, load, equal }, data) => {
+    const loadAndCompare = ({ name, dump, load, equal }: Serializer, data: unknown): unknown => {
       const { value, dumped, path } = this.instances[count++];
       this.path.splice(0, Infinity, ...path);
       const loaded = load(data as never) as never;
@@ -71,7 +76,8 @@ export class Writer {
       }
       compared.add(value);
       return loaded;
-    });
+    };
+    parse(text, this.listed, this.serializers, { load: loadAndCompare });
   }
 
   private form<T>(data: T, kind: Form[1], name?: string): T {
@@ -148,6 +154,7 @@ export class Writer {
     const convert = (given as { toJSON?: unknown } | undefined)?.toJSON;
     const value: unknown = typeof convert === "function" ? convert.call(given, String(this.path.at(-1) ?? "")) : given;
     if (isPlainLeaf(value) || value === undefined) return value;
+    if (typeof value === "number" && looksLikeBigint(value)) return this.form(value, "number");
     if (typeof value === "number") return value === 0 ? this.form(0, "-0") : this.form(String(value), "number");
     if (typeof value === "bigint") {
       this.hasBigint = true;

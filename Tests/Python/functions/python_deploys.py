@@ -174,6 +174,8 @@ class Shop:
         async def on_loop(value, text, before) -> model:
             return in_thread(value, text, before)
 
+        # They stand for two versions of one function.
+        in_thread.__qualname__ = on_loop.__qualname__
         options = {"name": line["step"], **line["options"]}
         options |= {"id": line["name"]} if line["hasId"] else {}
         options |= {"queue": SIDE_QUEUE} if line.get("isQueued") else {}

@@ -4,16 +4,19 @@ import asyncio
 import contextlib
 import itertools
 import uuid
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
 import raftoral
 import raftoral.testing
 from raftoral._testing.strict import StrictWorker
+from raftoral._values.rules import FORMAT_3_STRICT
 from raftoral._wire.codec import convert
 from raftoral._worker.runs import Runs
 
 from functions.loops import CALLS, Loop, flip
+from functions.memory_history import History, decide, payloads
 from functions.sites import needs_raftoral
 from support.nodes import PATIENCE
 
@@ -56,6 +59,56 @@ def test_without_consent_other_items_stall_before_any_effect(kind, count, new):
 def test_without_consent_a_name_that_is_used_once_takes_other_arguments(kind):
     loop = Loop(kind, allows=False)
     assert [loop.advance([0], 1), loop.advance([1])] == [None] * 2 and loop.is_closed
+
+
+class Email:
+    @staticmethod
+    def send(text: str) -> None: ...
+
+
+class Sms:
+    @staticmethod
+    def send(text: str) -> None: ...
+
+
+class Channel:
+    def send(self, text: str) -> None: ...
+
+
+class Fax(Channel): ...
+
+
+def deploy(history: History, *bodies: object, allows: bool = False) -> BaseException | None:
+    """One workflow task of code whose steps differ only in their bodies. The open steps end before it."""
+
+    async def work(ctx: raftoral.Context) -> None:
+        if allows:
+            ctx.allow_new_arguments()
+        for body in bodies:
+            await ctx.step(body, "shipped")
+
+    for step_id in list(history.steps):
+        history.complete(step_id, payloads(None))
+    return decide(history, work)
+
+
+@pytest.mark.parametrize("allows", [False, True])
+@pytest.mark.parametrize("bodies", [(Email.send, Sms.send), (partial(Email.send), partial(Sms.send)), (Channel().send, Fax().send)])
+def test_swapped_bodies_of_one_name_stall_before_the_second_acts(bodies, allows):
+    assert deploy(history := History("work", "runs"), *bodies) is None
+    assert "body" in str(deploy(history, *reversed(bodies), allows=allows)) and not history.steps
+    assert deploy(history, *bodies) is None and list(history.steps) == ["send#2"]
+
+
+def test_another_body_of_a_repeated_name_needs_consent():
+    assert deploy(history := History("work", "runs"), Email.send, Email.send) is None
+    assert "allow_new_arguments" in str(deploy(history, Sms.send, Sms.send))
+    assert deploy(history, Sms.send, Sms.send, allows=True) is None
+
+
+def test_a_run_of_release_0_7_does_not_compare_bodies():
+    assert deploy(history := History("work", "runs", FORMAT_3_STRICT), Email.send, Email.send) is None
+    assert deploy(history, Sms.send, Sms.send) is None
 
 
 def test_another_app_records_nothing_and_continues():

@@ -115,7 +115,7 @@ def _check_repeats(run: Run) -> None:
     for operation_id, event_id in run.order.differing.items() if run.order and not run.allows_new_arguments else ():
         if event_id:
             raise LaterMismatch(
-                f"[TMPRL1100] Event {event_id} records {operation_id} with other arguments than the function gives it now. The run "
-                "continues, but stalls if that name repeats. If each call still means the same item, begin the function with "
-                "ctx.allow_new_arguments(). Otherwise restore the former arguments"
+                f"[TMPRL1100] Event {event_id} records {operation_id} with other arguments or another body than the function gives it now. "
+                "The run continues, but stalls if that name repeats. If each call still means the same item, begin the function with "
+                "ctx.allow_new_arguments(). Otherwise restore the former code"
             )

@@ -128,6 +128,18 @@ def _carried(body: Any, has_arguments: bool) -> list[object]:
     return found
 
 
+def qualified_name(body: Any) -> str:
+    """A method has the name of its object's class, which may have inherited it. The SDK's own bodies have none, so that it can rename them."""
+    body = body.func if isinstance(body, functools.partial) else body
+    if type(body) is MethodType:
+        named = body.__self__ if isinstance(body.__self__, type) else type(body.__self__)
+        method = f".{getattr(body, '__name__', '')}"
+    else:
+        named = body if isinstance(getattr(body, "__qualname__", None), str) else type(body)
+        method = ""
+    return "" if str(getattr(named, "__module__", "")).partition(".")[0] == "raftoral" else named.__qualname__ + method
+
+
 def digest_of(salt: str, body: object, args: tuple[object, ...], kwargs: dict[str, object], is_lenient: bool) -> bytes:
     """With `is_lenient`, neither the order of keys counts, nor a default that nothing has set."""
     values: list[Any] = list(args[:MEMBER_COUNT_MAX])

@@ -240,7 +240,10 @@ class Context(Calls):
         self._run.patches.deprecate(self._run, name)
 
     def allow_new_arguments(self) -> None:
-        """Lets a run continue although repeated steps without ids, children or signals get other arguments than it has recorded."""
+        """Lets a run continue although repeated steps without ids, children or signals get other arguments than it has recorded.
+
+        It also lets the body of such a step have another qualified name.
+        """
         self._run.check_access()
         self._run.allows_new_arguments = True
 

@@ -25,7 +25,7 @@ from .._wire.names import (
     TICKET_ENCODING,
     UNDOES_KEY,
 )
-from .arguments import DIGEST_BYTE_COUNT, digest_of
+from .arguments import DIGEST_BYTE_COUNT, digest_of, qualified_name
 from .ids import Place, well_formed
 from .state import Operation, RunState, shortened
 
@@ -159,7 +159,8 @@ class Step(Activity):
         self.set_call(call)
         # The digest is taken at once, because the arguments may change later. A step with an id may be recorded without it.
         if run.rules.compares_arguments and (place.step_id is None or run.is_replaying):
-            self.digest = digest_of(run.original_id + name, *call, run.rules.has_lenient_digests)
+            body_name = f"\n{qualified_name(call[0])}" if run.rules.compares_bodies else ""
+            self.digest = digest_of(run.original_id + name + body_name, *call, run.rules.has_lenient_digests)
 
     @property
     def key(self) -> str | None:

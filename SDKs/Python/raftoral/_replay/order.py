@@ -102,7 +102,7 @@ class Order:
         for operation_id, event_id in self.differing.items():
             if event_id and _name(operation_id) in self.repeated:
                 raise Mismatch(
-                    f"[TMPRL1100] Event {event_id} records {operation_id} with other arguments than the function gives it now. "
+                    f"[TMPRL1100] Event {event_id} records {operation_id} with other arguments or another body than the function gives it now. "
                     "If each call still means the same item, begin the function with ctx.allow_new_arguments(). But its name "
                     "repeats, so it could get the result of another item, as in a loop over a set: then sort the items, or restore the "
                     "former code. Steps that are recorded with ids, as by ctx.options(id=item), are not compared"
@@ -112,7 +112,7 @@ class Order:
         if call in self.lost:
             event_id, former_id = self.lost[call]
             raise Mismatch(
-                f"[TMPRL1100] Event {event_id} records {former_id}, but the function gives its arguments to {operation_id}. "
+                f"[TMPRL1100] Event {event_id} records {former_id}, but the function gives its body and arguments to {operation_id}. "
                 "The order has changed, as when your code or a library loops over a set. Sort the items, or give "
                 "concurrent steps ids, by ctx.options(id=item): those are not compared. This run continues only in its recorded order. "
                 "If a deploy is the cause, restore the former code, or guard the change with ctx.patched"

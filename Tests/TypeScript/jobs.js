@@ -65,6 +65,16 @@ app.function("guesses", (ctx, catches) =>
   }),
 );
 
+app.function("misuses", (ctx) =>
+  ctx.saga(async (ctx) => {
+    ctx.undo("refund", (attempt) => write(attempt, "refund"));
+    await ctx.step("notify", (attempt) => {
+      write(attempt, "notify");
+      attempt.emit("x".repeat(3 << 20));
+    });
+  }),
+);
+
 app.function("repeats", (ctx, isBound) =>
   ctx.saga(async (ctx) => {
     ctx.undo("refund", (attempt) => write(attempt, "refund"));

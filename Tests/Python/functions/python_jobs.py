@@ -99,6 +99,19 @@ async def guesses(ctx, catches):
 
 
 @app.function
+async def misuses(ctx):
+    """Its step emits a value that is too large."""
+
+    def notify():
+        write("notify")
+        attempt().emit("x" * (3 << 20))
+
+    async with ctx.saga() as undo:
+        undo(write, "refund")
+        await ctx.step(notify)
+
+
+@app.function
 async def repeats(ctx, is_bound):
     """Two branches have a step of the same name."""
 

@@ -5,6 +5,7 @@ import raftoral
 
 from compatibility.release_folders import PREVIOUS_RELEASE
 from compatibility.unfinished_runs import unpack_sdk
+from functions.pauses import await_pause
 from functions.sites import Site, failure, needs_raftoral, result
 from support.grpc_proxy import Proxy
 
@@ -46,7 +47,7 @@ def test_values_for_a_run_of_another_sdk_stay_in_its_history_or_are_refused(old,
     for send in run.signal, run.update, lambda *signal: old.start("listens", id=run.id, signal=signal):
         with pytest.raises(raftoral.UsageError, match=REFUSAL):
             send("text", "x" * EXCESSIVE)
-    assert REFUSAL in failure(new.start("tells", run.id, EXCESSIVE, True)).message
+    assert REFUSAL in await_pause(new, new.start("tells", run.id, EXCESSIVE, True), "UsageError")
     assert REFUSAL in new.stall(new.start("tells", run.id, EXCESSIVE, False)).message
     for is_client in True, False:
         new.result("tells", run.id, FITTING, is_client)
@@ -84,4 +85,4 @@ def test_a_batch_is_kept_from_older_workers_without_a_store_too(processes, addre
     with Site(processes, address, language, program="large", lease=120) as site:
         site.worker()
         [batch] = site.await_events(site.start("maps", 1), "start_child_workflow_execution_initiated")
-        assert "raftoral-format-3" in batch.header.fields
+        assert "raftoral-format-4" in batch.header.fields

@@ -114,7 +114,7 @@ def test_11_eviction_has_no_effect(site):
 
 def test_13_mistakes_get_a_remedy(site):
     worker = site.worker()
-    assert "only the function itself" in failure(site.start("mistaken", "nested")).message
+    assert "only the function itself" in halt(site, site.start("mistaken", "nested"), "UsageError")
     assert "into a step" in site.stall(site.start("mistaken", "io")).message
     stall = site.stall(site.start("mistaken", "client"))
     assert "ctx.child" in stall.message and "_worker." in stall.stack_trace and site.effects() == []

@@ -111,6 +111,12 @@ def test_a_compensation_that_reads_an_unknown_key_pauses_even_if_it_catches_the_
         assert site.effects(run) == ["charge"]
 
 
+def test_a_step_that_misuses_the_sdk_pauses_at_once_even_if_its_app_chooses_to_fail(site):
+    site.worker()
+    assert "emit it in parts" in await_pause(site, run := site.start("misuses"), "UsageError")
+    assert site.effects(run) == ["notify"]
+
+
 @pytest.mark.parametrize("is_bound", [False, True])
 def test_a_step_without_a_key_pauses_even_if_its_app_chooses_to_fail(site, is_bound):
     site.worker()

@@ -119,7 +119,10 @@ def attempt() -> Attempt:
     try:
         return current.get()
     except LookupError:
-        raise UsageError("attempt() works only within a step: call this code through ctx.step") from None
+        raise UsageError(
+            "attempt() works only within a step: call this code through ctx.step. "
+            "If a step has begun this thread, call attempt() in the step, and pass the result to the thread"
+        ) from None
 
 
 class Pool(Protocol):

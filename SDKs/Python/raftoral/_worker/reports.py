@@ -85,6 +85,14 @@ def of_refusal(lease: Lease, error: BaseException) -> Failed:
     return Failed(failure=failure)
 
 
+def _of_misuse(lease: Lease, error: UsageError) -> Failed:
+    """A step that misuses the SDK has a bug and no outcome, so nothing may compensate for it. A retry would not help either."""
+    report = pause(UsageError.__name__, _told(lease, error))
+    if not lease.client.settings.codec:
+        report.failure.stack_trace = new_failure(error).stack_trace
+    return report
+
+
 def of_abortion(reason: Abortion, has_own_timeout: bool) -> Report:
     if reason == "cancelled":
         return Cancelled()
@@ -185,6 +193,8 @@ def _shorten_tracebacks(failure: pb.Failure) -> None:
 
 
 async def of_error(lease: Lease, step: Step, error: BaseException) -> Report:
+    if isinstance(error, UsageError) and step.run.rules.pauses_on_misuse:
+        return _of_misuse(lease, error)
     report = Failed(failure=step_failure(step, error, step.run.has_store))
     if isinstance(error, RetryLater):
         # To the server, 0 means no delay of its own.

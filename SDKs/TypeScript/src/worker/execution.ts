@@ -147,7 +147,7 @@ export class Execution {
   private failureOf(step: Step, error: unknown): Outcome {
     try {
       this.worker.client.settings.logger.warn(`${this.lease} has failed:`, error);
-      return ofError(step, error);
+      return ofError(this.lease, step, error);
     } catch (problem) {
       // A body can throw a value whose properties throw in turn. That must not end the worker.
       return ofRefusal(this.lease, problem);

@@ -86,7 +86,14 @@ export function ofAbortion(reason: Abortion, hasOwnTimeout: boolean): Outcome {
   };
 }
 
-export function ofError({ run }: Step, error: unknown): Outcome {
+/** A step that misuses the SDK has a bug and no outcome, so nothing may compensate for it. A retry would not help either. */
+function ofMisuse(lease: Lease, error: UsageError): Outcome {
+  const { failure, isReadable } = pause("UsageError", told(lease, error));
+  return { failure: { ...failure, stackTrace: lease.client.settings.codec ? "" : newFailure(error).stackTrace }, isReadable };
+}
+
+export function ofError(lease: Lease, { run }: Step, error: unknown): Outcome {
+  if (error instanceof UsageError && run.rules.pausesOnMisuse) return ofMisuse(lease, error);
   const failure = newFailure(error, run);
   if (!(error instanceof RetryLater)) return { failure };
   try {

@@ -356,7 +356,7 @@ struct Explanation {
     /// The error of our SDKs for a call to the cluster, or to the store of large values.
     private static let failedCall = "CallError"
     /// The types of failure by which our SDKs pause a step for a mistake in its code.
-    private static let mistakes = ["UnknownKey", "ChangedState", "ChangedArgument", "TransactionalStep"]
+    private static let mistakes = ["UnknownKey", "ChangedState", "ChangedArgument", "TransactionalStep", "UsageError"]
     /// The cause of an attempt whose worker has not renewed its lease.
     private static let lostLease = "heartbeat timeout"
 

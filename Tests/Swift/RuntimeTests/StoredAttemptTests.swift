@@ -213,10 +213,12 @@ final class StoredAttemptTests: XCTestCase {
                 cluster.run()
             }
         }
+        cluster.run()
         send("a", "a")
         try cluster.deploy(choosing(["end", "a"]), for: id)
         cluster.run()
-        XCTAssertTrue(try cluster.run(id).stalled.contains("the choices of a select"))
+        let stall = try cluster.run(id).stalled
+        XCTAssertTrue(stall.contains("the choices of a select"), stall)
         try cluster.deploy(choosing(["a", "end", "b"]), for: id)
         send("b", "a", "end")
         XCTAssertEqual(try cluster.outcome(id), "completed 5")

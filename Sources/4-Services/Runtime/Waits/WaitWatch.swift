@@ -26,7 +26,9 @@ struct WaitWatch {
 
 extension RunExecution {
     /// Whether the code awaits only what is no part of the run. Precondition: its tasks are at rest.
-    var waitsOutside: Bool { isRunning && !hasWaits && openBodyCount == 0 && calls.gate?.isWaiting != true }
+    var waitsOutside: Bool {
+        isRunning && !hasWaits && openBodyCount == 0 && earlyOutcome == nil && calls.gate?.isWaiting != true
+    }
 
     /// Precondition: the tasks are at rest.
     func watchWaits() {

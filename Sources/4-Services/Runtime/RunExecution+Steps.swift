@@ -196,6 +196,8 @@ extension RunExecution {
         // An interrupted body may have acted, and the code would never hear of it. Other code may rely on the interruption.
         let needsResult = claim.mayHaveBegun || series.runsOnce || calls.hasStrictRules && series.isStep
         do {
+            // The cluster may have been away during the delay, or while it stored the attempt.
+            if series.isStored, series.count > 1, series.remaining(at: runtime.clock.now) == 0 { throw AttemptPostponed() }
             guard branches.hasForked, needsResult else { return try await perform(token) }
             return try await shielded(perform, token, mayHaveBegun: claim.mayHaveBegun)
         } catch let error as AttemptPostponed where series.isStored || series.isSingleAttempt {

@@ -55,6 +55,10 @@ final class CommandCoverageTests: XCTestCase {
         var validators = SimulationOptions(seed: 1)
         validators.plan = try Plan("nodes 1 shards 1 archive false\n1 0 drill swiftControls\n", drills: AllDrills())
         _ = run(validators, "validators")
+        // A run reports a signal that does not fit as its trouble.
+        var messages = SimulationOptions(seed: 1)
+        messages.plan = try Plan("nodes 1 shards 1 archive false\n1 0 drill swiftMessages\n", drills: AllDrills())
+        _ = run(messages, "messages")
         var deploys = SimulationOptions(seed: 1)
         deploys.plan = try Plan("nodes 1 shards 1 archive false\n1 0 drill declaredOverrides\n", drills: AllDrills())
         _ = run(deploys, "deploys")

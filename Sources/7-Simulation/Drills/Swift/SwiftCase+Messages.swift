@@ -98,6 +98,7 @@ extension SwiftCase {
         } calls: { run in
             try await run.client.sleep(milliseconds: 800)
             try await run.signal("number", true)
+            try await run.client.sleep(milliseconds: 100)
             try await run.signal(SDKName.discardPrefix + "number", 1_000)
         }
     }

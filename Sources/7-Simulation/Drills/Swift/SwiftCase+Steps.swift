@@ -174,17 +174,17 @@ extension SwiftCase {
             run.allowRestart()
             try await run.expect("3") { try await context.step("a", retry: twice, run.body("a", failing: 2)) }
         } calls: { run in
-            try await run.until { try await run.describe().openSteps.first?.attempt == 2 }
+            _ = try await run.awaitPausedSteps()
         } afterRestart: { run in
             try await run.answer("a", after: 2, with: "retry")
         },
         code("cancelledPause", .strict, effects: "a1 a2", ends: .cancelled) { context, run in
             _ = try await context.step("a", retry: twice, run.body("a", failing: 2))
         } calls: { run in
-            try await run.until { try await run.describe().openSteps.first?.attempt == 2 }
+            _ = try await run.awaitPausedSteps()
             try await run.cancel()
         },
-        interrupted("repeatedAttempt", twice, effects: "a1 a1", nil),
+        interrupted("repeatedAttempt", twice, effects: "a1 a2", nil),
         interrupted("singleAttempt", .none, effects: "a1") {
             try await $0.answer("a", after: 1, cause: nil, with: "complete")
         },

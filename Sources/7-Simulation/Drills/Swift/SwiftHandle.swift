@@ -140,11 +140,7 @@ class SwiftHandle {
     /// Waits for the pause of a step, and answers it. The result of a completion is 42.
     func answer(_ name: String, after attemptCount: Int32, cause: String? = "Outage", with answer: String) async throws
     {
-        var paused = GetPausedStepsResponse()
-        try await until {
-            paused = try await client.send(GetPausedStepsRequest(namespace: namespace, workflowID: id))
-            return !paused.steps.isEmpty
-        }
+        let paused = try await awaitPausedSteps()
         let step = paused.steps[0]
         var predicted = step
         (predicted.activityType, predicted.attemptCount, predicted.isSingleAttempt) = (
@@ -165,6 +161,15 @@ class SwiftHandle {
                 namespace: namespace, workflowID: id, runUUID: paused.runUUID, activityID: step.activityID,
                 pauseID: step.pauseID,
                 answer: answer, result: answer == "complete" ? StepResult(data: Array("42".utf8)) : nil))
+    }
+
+    func awaitPausedSteps() async throws -> GetPausedStepsResponse {
+        var paused = GetPausedStepsResponse()
+        try await until {
+            paused = try await client.send(GetPausedStepsRequest(namespace: namespace, workflowID: id))
+            return !paused.steps.isEmpty
+        }
+        return paused
     }
 
     func resume(after cause: StallCause, _ fix: () -> Void) async throws {

@@ -94,7 +94,7 @@ extension SwiftCase {
             _ = try await context.step("a", run.body("a"))
             try await run.expect("false") { try await wait(context, .milliseconds(time)) }
             _ = try await context.step("b", run.body("b"))
-            try run.expectGaps(of: "a", "b", are: [time], areDurable: true)
+            try run.expectGaps(of: "a", "b", are: [time], spansSteps: true)
         } calls: { run in
             try await run.client.sleep(milliseconds: 800)
             try await run.signal("number", true)

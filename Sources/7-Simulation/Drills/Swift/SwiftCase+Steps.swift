@@ -168,7 +168,7 @@ extension SwiftCase {
                 try await context.step("a", retry: retry.onMaxAttempts(.pause), run.body("a", failing: 9))
             }
             _ = try await context.step("b", run.body("b"))
-            try run.expectGaps(of: "a", "b", are: [700, 800], areDurable: true)
+            try run.expectGaps(of: "a", "b", are: [700, 800], spansSteps: true)
         },
         code("lastingPause", .strict, effects: "a1 a2 a3") { context, run in
             run.allowRestart()

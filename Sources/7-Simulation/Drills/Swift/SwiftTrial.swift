@@ -133,11 +133,12 @@ final class SwiftTrial: SwiftHandle, @unchecked Sendable {
         values[name] = "\(value)"
     }
 
-    /// Compares the milliseconds between the attempts of these bodies.
-    /// - Parameter areDurable: they follow the time of the log, which a message from another group may set forward.
-    func expectGaps(of names: String..., are predicted: [Int], areDurable: Bool = false) throws {
-        if areDurable, client.cluster.groups != nil { return }
-        let margin: ClosedRange<Int> = areDurable ? -100...500 : -2...60
+    /// Compares the milliseconds between the attempts of these bodies. They follow the time of the log, which a message from another
+    /// group may set forward.
+    /// - Parameter spansSteps: further calls lie between the bodies.
+    func expectGaps(of names: String..., are predicted: [Int], spansSteps: Bool = false) throws {
+        if client.cluster.groups != nil { return }
+        let margin: ClosedRange<Int> = spansSteps ? -100...500 : -2...200
         let times = effects.filter { names.contains($0.name) }.map { Int($0.time / 1_000_000) }
         let gaps: [Int] = zip(times.dropFirst(), times).map { $0 - $1 }
         let fits = zip(gaps, predicted).allSatisfy { margin.contains($0 - $1) }

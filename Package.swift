@@ -246,6 +246,7 @@ let package = Package(
 
         // Nodes and workers with Swift code, for Tests/Python.
         program("order-service", "Tests/Programs/OrderService", "S3 Testing"),
+        program("contract-interpreter", "Tests/Python/contract/swift", "Raftoral Worker"),
         // The nodes that finish the Swift runs of each release.
         program("unfinished-runs-c115e7a5", "Tests/Releases/c115e7a5/unfinished/Swift", "Raftoral"),
         program("unfinished-runs-f52dc2b2", "Tests/Releases/f52dc2b2/unfinished/Swift", "Raftoral Worker"),

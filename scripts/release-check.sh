@@ -64,6 +64,7 @@ fuzz() {
 models() { scripts/deps.sh spin gcc && scripts/check-models.sh; }
 kills() { make stress NAME=crash; }
 churn() { make stress NAME=churn; }
+contract() { make stress NAME=contract; }
 objects() { make stress NAME=objects && make bench NAME=idle-keys; }
 workers() { make stress NAME=swift-workers && pytest --full -n 2 Tests/Python/functions/test_object_*.py -k swift; }
 cold() { pytest --full -s Tests/Python/backups/test_cold_storage.py -k away; }
@@ -215,7 +216,7 @@ quick() { RAFTORAL_VARIANTS='' make test; }
 
 all=(quick variants dist packages cluster versions migration adapters light tutorials simulate fuzz models kills churn cold equal temporal moving
     everything promotion splits failover image compose guide systemd kubernetes ui seaweedfs jwt login cutover bounds repairs address thread
-    benchmarks instructions copies tenants exports functions objects workers runtimes agents soak)
+    benchmarks instructions copies tenants exports contract functions objects workers runtimes agents soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -24,7 +24,8 @@ scripts/page/check-page.sh
 scripts/packaging/build-typescript.sh
 for project in Examples/Functions $(files 'Examples/Applications/*/tsconfig.json'); do /usr/bin/tsc --project "$project" --noEmit; done
 if biome=$(scripts/testing/conda-tool.sh biome biome=2.4.10); then
-    "$biome" check --error-on-warnings SDKs/TypeScript Examples/{Applications,Functions} Tests/TypeScript scripts/checks scripts/packaging
+    "$biome" check --error-on-warnings SDKs/TypeScript Examples/{Applications,Functions} Tests/TypeScript scripts/checks scripts/packaging \
+        Tests/Python/contract/typescript
 else
     [ -z "${RAFTORAL_TESTDATA_REQUIRED:-}" ]
     echo "skipped: biome's check of the TypeScript SDK"

@@ -1,0 +1,1 @@
+"""The judge. It follows the contract, and imports nothing of the product."""

@@ -197,7 +197,9 @@ extension RunExecution {
         let needsResult = claim.mayHaveBegun || series.runsOnce || calls.hasStrictRules && series.isStep
         do {
             // The cluster may have been away during the delay, or while it stored the attempt.
-            if series.isStored, series.count > 1, series.remaining(at: runtime.clock.now) == 0 { throw AttemptPostponed() }
+            if series.isStored, series.count > 1, series.remaining(at: runtime.clock.now) == 0 {
+                throw AttemptPostponed()
+            }
             guard branches.hasForked, needsResult else { return try await perform(token) }
             return try await shielded(perform, token, mayHaveBegun: claim.mayHaveBegun)
         } catch let error as AttemptPostponed where series.isStored || series.isSingleAttempt {

@@ -29,6 +29,8 @@ public final class SideEffects: @unchecked Sendable {
     /// By the numbers that `execute` has given them.
     private(set) var attempts: [UInt64: RaftoralRuntime.StepAttempt] = [:]
     var onAttempt: (RaftoralRuntime.StepAttempt, _ isSingle: Bool) -> Void = { _, _ in }
+    /// The attempt is about to fail, so the next one is no repetition.
+    var onFailedAttempt: (RaftoralRuntime.StepAttempt) -> Void = { _ in }
     /// An attempt of a step in `Errand.queue` begins or ends.
     var onQueuedAttempt: (RaftoralRuntime.StepAttempt, _ isOpen: Bool) -> Void = { _, _ in }
     /// Ends the worker that executes the caller. A node survives.

@@ -95,13 +95,14 @@ struct Errand: Workflow {
                 return receipts.sorted()
             }
         case .flakyStep:
-            // Its later attempts need no entry of the log, so only the lease keeps a former owner from them.
+            // In a run that does not store its attempts, only the lease keeps a former owner from the later ones.
             let retry = RetryPolicy(initialBackoff: .milliseconds(300), backoffFactor: 1)
             return [
                 try await context.step(name, retry: retry) { key in
                     let receipt = try await act(for: 0, context)
-                    if key.attempt < 6 { throw Outage() }
-                    return receipt
+                    guard key.attempt < 6 else { return receipt }
+                    RaftoralRuntime.StepAttempt.current.map(effects.onFailedAttempt)
+                    throw Outage()
                 }
             ]
         case .singleAttempt:

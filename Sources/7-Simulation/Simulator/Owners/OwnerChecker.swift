@@ -31,6 +31,8 @@ package final class OwnerChecker {
         var recordedPositions: Set<UInt32> = []
         /// By position.
         var lastAttempts: [UInt32: RaftoralRuntime.StepAttempt] = [:]
+        /// The positions whose last attempts have failed.
+        var failedPositions: Set<UInt32> = []
         /// Nil unless a fault has stalled the run in its present epoch.
         var resumption: Temporal.UnpauseWorkflowExecutionRequest?
         var isStalled = false
@@ -138,12 +140,17 @@ package final class OwnerChecker {
         runs[attempt.keys]?.lastAttempts[attempt.position] = attempt
         let step = "position \(attempt.position) of run \(attempt.run), in epoch \(attempt.epoch)"
         if let former, isSingle { fail(Self.singleRule, "\(step), has also run in epoch \(former.epoch)") }
-        if let former, attempt.attempt <= former.attempt { fleet.count(.repeatedAttempts) }
+        let followsFailure = runs[attempt.keys]?.failedPositions.remove(attempt.position) != nil
+        if let former, attempt.attempt <= former.attempt || !followsFailure { fleet.count(.repeatedAttempts) }
         guard let worker, worker.life?.isUnaware == false else { return }
         if attempt.epoch < notes.epoch {
             fail(Self.leaseRule, "\(worker.host) begins \(step), and the log has epoch \(notes.epoch)")
         }
         if notes.recordedPositions.contains(attempt.position) { fail(Self.recordRule, "\(worker.host) begins \(step)") }
+    }
+
+    func willFail(_ attempt: RaftoralRuntime.StepAttempt) {
+        runs[attempt.keys]?.failedPositions.insert(attempt.position)
     }
 
     /// - Parameter worker: nil on a node, which survives.

@@ -29,6 +29,7 @@ package final class RemoteOwners {
         random = cluster.world.random("owners")
         cluster.network.names[Self.clusterName] = { [unowned self] in self.cluster.addresses }
         cluster.effects.onAttempt = { [unowned self] in checker.willAttempt($0, isSingle: $1, on: current) }
+        cluster.effects.onFailedAttempt = { [unowned self] in checker.willFail($0) }
         cluster.effects.trap = { [unowned self] runUUID in
             checker.willTrap(in: runUUID, on: current)
             current?.trap()

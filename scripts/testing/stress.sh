@@ -32,7 +32,7 @@ case ${1:-} in
         pytest faults/test_order_workers.py -s ;;
     contract) ## 2,000 random programs in each of Python, TypeScript, Swift workers and Swift nodes, through faults and deploys
         make build PRODUCT=contract-interpreter
-        pytest contract -s --with=shrink ;;
+        pytest contract -s --with=shrink -k 'test_stored_case or test_random_programs' ;;
     objects) ## 10,000 transfers between objects, through kills, a halving, a planned switch and the deploy of a changed model
         pytest faults/test_object_ledger.py -s ;;
     kills-import) ## 10,000 running workflows come from Temporal's server while the command and the leader are killed

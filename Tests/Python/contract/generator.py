@@ -39,8 +39,18 @@ class Generator:
         return {"op": op, "label": f"{op}{next(self.numbers)}", **fields}
 
     def step(self, context, does=None):
-        weights = {"succeed": 8, "flake": 1, "lose response": 1, "fail": 1, "exhaust": 0.5, "delay": 0.5, "hold": 3, "outage": 1.5}
-        node = self.node("step", does=does or self.weighted(weights | {"overrun": 0.7}))
+        weights = {
+            "succeed": 8,
+            "flake": 1,
+            "lose response": 1,
+            "fail": 1,
+            "exhaust": 0.5,
+            "delay": 0.5,
+            "hold": 3,
+            "outage": 1.5,
+        }
+        weights |= {"fail": 2, "overrun": 2} if context.is_in_saga else {"overrun": 0.7}
+        node = self.node("step", does=does or self.weighted(weights))
         match node["does"]:
             case "flake" | "lose response":
                 node["count"] = self.random.randint(1, 2)
@@ -59,13 +69,23 @@ class Generator:
         for _ in range(self.random.randint(least, most)):
             node = self.operation(context)
             # A run waits before a patch, so that a disturbance can meet it there.
-            nodes += [self.node("receive"), node] if node["op"] == "patch" and not context.is_in_child and self.chance(0.7) else [node]
+            nodes += (
+                [self.node("receive"), node] if node["op"] == "patch" and not context.is_in_child and self.chance(0.7) else [node]
+            )
         return nodes
 
     def operation(self, context):
         weights = {"step": 9, "sleep": 1, "call": 0.7 * (not context.is_in_race), "receive": 3 * (not context.is_in_child)}
         if context.depth:
-            weights |= {"all": 1, "race": 1.2, "catch": 1.5, "saga": 2, "child": 1.3, "patch": 1.5, "loop": 1.2 * (not context.is_in_loop)}
+            weights |= {
+                "all": 1,
+                "race": 1.2,
+                "catch": 1.5,
+                "saga": 3,
+                "child": 1.3,
+                "patch": 1.5,
+                "loop": 1.2 * (not context.is_in_loop),
+            }
             weights["finally"] = context.is_alone * (2 if self.purpose == "cancel" else 0.3)
             weights["catch"] += 1.5 * (self.purpose == "cancel")
         inner = context._replace(depth=context.depth - 1)
@@ -93,8 +113,9 @@ class Generator:
                 cleanup = self.sequence(Context(depth=0, is_in_race=True, is_in_loop=context.is_in_loop))
                 return self.node(op, body=self.sequence(inner), cleanup=cleanup)
             case "saga":
-                body = self.sequence(inner._replace(is_in_saga=True), 1, 3)
-                return self.node(op, body=body + [self.node("fail")] * self.chance(0.3))
+                inner = inner._replace(is_in_saga=True)
+                body = [self.step(inner), *self.sequence(inner)]
+                return self.node(op, body=body + [self.node("fail")] * self.chance(0.35))
             case "patch":
                 return self.node(op, body=[self.step(context, "succeed")], otherwise=self.sequence(inner._replace(depth=0), 0, 1))
         inner = inner._replace(is_in_saga=False, is_in_child=True, is_alone=False)
@@ -136,12 +157,16 @@ class Generator:
             case "insert":
                 self.insert(sequence, self.step(context, "succeed") | {"edit": kind})
             case "patch":
-                body, otherwise = ([self.step(context, "succeed") for _ in range(count)] for count in (1, self.random.randint(0, 1)))
+                body, otherwise = (
+                    [self.step(context, "succeed") for _ in range(count)] for count in (1, self.random.randint(0, 1))
+                )
                 self.insert(sequence, self.node(kind, body=body, otherwise=otherwise, edit=kind))
             case "swap bodies":
                 self.insert(program, self.node("pair", form="no ids", edit=kind))
             case _:
-                if not (nodes := [node for node in sequence if node["op"] in ("step", "sleep" * (kind == "retune"))]) or self.chance(0.3):
+                if not (
+                    nodes := [node for node in sequence if node["op"] in ("step", "sleep" * (kind == "retune"))]
+                ) or self.chance(0.3):
                     nodes = [self.step(context._replace(is_in_saga=True), self.random.choice(["succeed", "hold", "outage"]))]
                     self.insert(sequence, *nodes)
                 self.random.choice(nodes)["edit"] = kind
@@ -185,12 +210,17 @@ class Generator:
         if self.chance(0.3):
             self.random.shuffle(later)
         if self.purpose in ("cancel", "feed") or self.purpose == "edit" and self.chance(0.1):
-            later.insert(self.random.choice([0, self.random.randint(0, len(later))]), {"do": "feed" if self.purpose == "feed" else "cancel"})
+            later.insert(
+                self.random.choice([0, self.random.randint(0, len(later))]),
+                {"do": "feed" if self.purpose == "feed" else "cancel"},
+            )
         moments = [f"{stage} {when}" for stage in stages for when in TIMES]
         first = self.weighted({0: 7, 1: 2, 2: 1})
         weights = {index: 1 + 2 * moments[index].endswith("during") for index in range(first, len(moments))}
         indexes = [first] * (1 + len(early)) + sorted(self.weighted(weights) for _ in later)
-        return [{"at": moments[index], **action} for index, action in zip(indexes, [{"do": "start"}, *early, *later], strict=True)]
+        return [
+            {"at": moments[index], **action} for index, action in zip(indexes, [{"do": "start"}, *early, *later], strict=True)
+        ]
 
     def case(self):
         program, stages = self.program(), self.stages()

@@ -15,7 +15,7 @@ _SWIFT = _EVERYWHERE | {
     "used_id_runs_once": 128,
 }
 KNOWN_FAILURES = {
-    "python": _SDKS | {"misuse_pauses": 128, "swapped_bodies_stall": 128},
+    "python": _SDKS | {"misuse_pauses": 128, "swapped_bodies_stall": 128, "cancellation_arrives_once": 129},
     "typescript": _SDKS | {"cancelled_context_begins_nothing": 129},
     "swift-worker": _SWIFT,
     "swift-node": _SWIFT,

@@ -47,7 +47,8 @@ class Runs:
         """What the interpreters read. The first function and the first queue serve children and objects."""
         functions = sorted({("contract-0", "program"), *self.places.values()})
         cases = {
-            name: {"isFed": self.is_fed(name)} | {one: programs.bodies(programs.version_of(case["program"], one)) for one in ("old", "new")}
+            name: {"isFed": self.is_fed(name)}
+            | {one: programs.bodies(programs.version_of(case["program"], one)) for one in ("old", "new")}
             for name, case in self.cases.items()
         }
         return {"queues": sorted({queue for queue, _ in functions}), "functions": functions, "cases": cases}
@@ -106,7 +107,9 @@ class Runs:
             waits = {run.workflow_id: None for page in runs for run in page}
             for page in filter(None, runs):
                 asked = diagnosis.GetWaitsRequest(run_ids=[run.run_id for run in page])
-                waits |= {one.workflow_id: one for one in DiagnosisServiceStub(node.channel).GetWaits(asked, timeout=PATIENCE).waits}
+                waits |= {
+                    one.workflow_id: one for one in DiagnosisServiceStub(node.channel).GetWaits(asked, timeout=PATIENCE).waits
+                }
             return waits
 
         def unless_away():
@@ -132,4 +135,6 @@ class Runs:
             async with asyncio.timeout(PATIENCE):
                 return Ending("completed", await self.handles[name].result(), **common)
         except raftoral.RunFailed as error:
-            return Ending(STATUSES.get(error.type, "failed"), message=str(error), **common)
+            # A step whose last attempt was lost fails its run with the type of a run's timeout, too.
+            is_step = error.type == "TimedOut" and await self.handles[name].status() != "timed out"
+            return Ending("failed" if is_step else STATUSES.get(error.type, "failed"), message=str(error), **common)

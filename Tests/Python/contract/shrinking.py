@@ -29,7 +29,9 @@ def _reduce_program(case, chance):
     elif programs.blocks(node) and draw < 0.9:
         sequence[index : index + 1] = chance.choice(programs.blocks(node))
     elif node["op"] == "step" and draw < 0.8:
-        sequence[index] = {field: node[field] for field in ("op", "label", "name", "undo", "edit") if field in node} | {"does": "succeed"}
+        sequence[index] = {field: node[field] for field in ("op", "label", "name", "undo", "edit") if field in node} | {
+            "does": "succeed"
+        }
     elif fields := [field for field in _OPTIONAL_FIELDS if field in node and (field != "edit" or node["op"] != "pair")]:
         del node[chance.choice(fields)]
 
@@ -49,14 +51,18 @@ def _reduce_script(case, chance):
             stage, when = action["at"].split()
             if stage not in case["stages"]:
                 is_early = programs.STAGES.index(stage) < programs.STAGES.index(case["stages"][0]) and draw >= 0.8
-                action["at"] = f"{case['stages'][0]} ahead" if is_early else f"{case['stages'][-1]} {when if draw < 0.8 else 'during'}"
+                action["at"] = (
+                    f"{case['stages'][0]} ahead" if is_early else f"{case['stages'][-1]} {when if draw < 0.8 else 'during'}"
+                )
 
 
 def _repair(case):
     """Drops the actions for gates that are gone, and orders the others. Returns whether the case is still valid."""
     gates = {node["label"] for node in programs.walk(case["program"]) if programs.is_gate(node)}
     moments = [f"{stage} {when}" for stage in case["stages"] for when in programs.TIMES]
-    case["script"] = sorted((one for one in case["script"] if one.get("gate") in {None, *gates}), key=lambda one: moments.index(one["at"]))
+    case["script"] = sorted(
+        (one for one in case["script"] if one.get("gate") in {None, *gates}), key=lambda one: moments.index(one["at"])
+    )
     has_deploy = case["stages"][-1] in ("deploy", "rollback")
     return case["program"] and case["script"][0]["do"] == "start" and (has_deploy or not programs.edited(case["program"]))
 

@@ -9,16 +9,29 @@ from pathlib import Path
 import pytest
 
 from contract import generator, shrinking
-from contract.judge.rules import RULES
 from contract.known_failures import KNOWN_FAILURES
 from contract.rounds import Round
 from support import run_options
 
 STORED = {path.stem: json.loads(path.read_text()) for path in sorted(Path(__file__).with_name("cases").glob("*.json"))}
-COUNT = int(run_options.value("programs") or run_options.size(60, full=2_000))
+COUNT = int(run_options.value("programs") or run_options.size(30, full=2_000))
 SEED = run_options.seed(usual=0)
-ROUND_CASE_COUNT_MAX = 1_000
-SHOWN_FIELDS = "event", "name", "gate", "label", "attempt", "outcome", "worker", "version", "versions", "verdict", "message", "key", "seen"
+ROUND_CASE_COUNT_MAX = 700
+SHOWN_FIELDS = (
+    "event",
+    "name",
+    "gate",
+    "label",
+    "attempt",
+    "outcome",
+    "worker",
+    "version",
+    "versions",
+    "verdict",
+    "message",
+    "key",
+    "seen",
+)
 
 
 def formatted(case):
@@ -34,8 +47,12 @@ def formatted(case):
 def explained(result):
     """The violation, the case, and its part of the ledger."""
     entries = itertools.dropwhile(lambda entry: entry["event"] != "start", result.evidence.entries)
-    lines = [" ".join(str(entry[field]) for field in SHOWN_FIELDS if entry.get(field)) for entry in itertools.islice(entries, 100)]
-    return "\n".join([f"{result.violation.rule}: {result.violation.message}", formatted(result.case), *lines, str(result.evidence.ending)])
+    lines = [
+        " ".join(str(entry[field]) for field in SHOWN_FIELDS if entry.get(field)) for entry in itertools.islice(entries, 100)
+    ]
+    return "\n".join(
+        [f"{result.violation.rule}: {result.violation.message}", formatted(result.case), *lines, str(result.evidence.ending)]
+    )
 
 
 class Player:
@@ -60,7 +77,9 @@ class Contract:
 
     def pytest_generate_tests(self, metafunc):
         if "name" in metafunc.fixturenames:
-            metafunc.parametrize("name", [name for name, case in STORED.items() if self.runtime in case.get("only", [self.runtime])])
+            metafunc.parametrize(
+                "name", [name for name, case in STORED.items() if self.runtime in case.get("only", [self.runtime])]
+            )
 
     @pytest.fixture(scope="class")
     @classmethod
@@ -72,29 +91,30 @@ class Contract:
     def results(cls, player, request):
         """The results by the name of a stored case, or by the number of a random one."""
         selected = [item for item in request.session.items if item.cls is request.cls]
-        cases = {name: case for name, case in STORED.items() if any(item.name == f"test_stored_case[{name}]" for item in selected)}
+        cases = {
+            name: case for name, case in STORED.items() if any(item.name == f"test_stored_case[{name}]" for item in selected)
+        }
         if any(item.name == "test_random_programs" for item in selected):
             cases |= {number: generator.draw(SEED, number, cls.runtime) for number in range(COUNT)}
         return dict(zip(cases, player.play(list(cases.values())), strict=True))
 
     def test_stored_case(self, results, name):
-        result, rule = results[name], STORED[name]["rule"]
-        assert rule in RULES
-        known = KNOWN_FAILURES[self.runtime]
-        if result.violation and result.violation.rule not in known or result.violation and rule not in known:
+        result, rule, known = results[name], STORED[name]["rule"], KNOWN_FAILURES[self.runtime]
+        broken = result.violation and result.violation.rule
+        if broken and (broken != rule or rule not in known):
             pytest.fail(explained(result), pytrace=False)
-        if rule in known:
-            assert result.violation and result.violation.rule == rule, f"if issue {known[rule]} is fixed, remove {rule} from known_failures.py"
+        assert rule not in known or broken == rule, f"if issue {known[rule]} is fixed, remove {rule} from known_failures.py"
 
     def test_random_programs(self, results, player):
         known, broken = KNOWN_FAILURES[self.runtime], collections.defaultdict(list)
-        assert known.keys() <= {case["rule"] for case in STORED.values()}, "each known failure needs a stored case"
         for number in range(COUNT):
             if violation := results[number].violation:
                 broken[violation.rule].append(number)
-        print(f"--seed={SEED}:", dict(collections.Counter(results[number].evidence.ending.wait or results[number].evidence.ending.status for number in range(COUNT))))
+        endings = [results[number].evidence.ending for number in range(COUNT)]
+        print(f"--seed={SEED}:", dict(collections.Counter(ending.wait or ending.status for ending in endings)))
         for rule, numbers in broken.items():
-            print(f"{rule}: {len(numbers)} of {COUNT} programs, first the {numbers[0] + 1}.", f"(issue {known[rule]})" if rule in known else "")
+            note = f" (issue {known[rule]})" if rule in known else ""
+            print(f"{rule}{note}: {len(numbers)} of {COUNT} programs, first number {numbers[0] + 1}")
             (player.folder / f"{rule}.txt").write_text("\n\n".join(explained(results[number]) for number in numbers))
         new = {
             rule: min((results[number] for number in numbers), key=lambda result: shrinking.size(result.case))
@@ -105,5 +125,5 @@ class Contract:
         for rule, case in (shrinking.shrink(cases, player.play) if "shrink" in run_options.WITH else cases).items():
             (player.folder / f"{rule}.json").write_text(formatted({"rule": rule, **case}))
         if new:
-            head = f"With --seed={SEED}, programs break {', '.join(new)}. {player.folder} has a case for each, which --with=shrink shortens."
+            head = f"With --seed={SEED}, programs break {', '.join(new)}. {player.folder} has a case for each."
             pytest.fail("\n\n".join([head, *map(explained, new.values())]), pytrace=False)

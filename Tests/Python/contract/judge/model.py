@@ -15,6 +15,7 @@ from contract.judge.evidence import Violation
 NEVER, MAYBE, DUE = "never", "maybe", "due"
 # The outcomes of an operation that does not end. The other outcomes are `completed`, `failed` and `cancelled`.
 BLOCKED = "stalled", "paused", "waiting"
+WAIVABLE_RULES = "cancelled_context_begins_nothing", "cancellation_arrives_once"
 
 
 class Undo(NamedTuple):
@@ -45,8 +46,10 @@ class Place:
 class Model:
     """Each `on_…` yields the pairs of a course and an outcome with which an operation can end."""
 
-    def __init__(self, evidence, cancels_once):
-        self.evidence, self.is_swift, self.cancels_once = evidence, evidence.language == "swift", cancels_once
+    def __init__(self, evidence, waived=None):
+        """With one of `WAIVABLE_RULES`, the model also allows the courses that break only this rule."""
+        self.evidence, self.waived, self.is_swift = evidence, waived, evidence.language == "swift"
+        self.cancels_once = evidence.language == "python" or waived == "cancelled_context_begins_nothing"
         self.nearest = (-1,), None
 
     def reject(self, course, rule, message, is_complete=False):
@@ -102,12 +105,14 @@ class Model:
     def sees(self, course, label, value, rule="results_follow_program"):
         """Whether the code can have got this value here. None stands for no value."""
         seen = self.evidence.values.get(label, value)
-        return seen == value or self.reject(course, rule, f"{label} gave {seen}, and not {value}", rule != "results_follow_program")
+        return seen == value or self.reject(
+            course, rule, f"{label} gave {seen}, and not {value}", rule != "results_follow_program"
+        )
 
-    def acts(self, course, label, rule="ledger_follows_program"):
+    def acts(self, course, label):
         """The course after this effect has begun, or False."""
         if not (begins := self.evidence.begins.get(label)):
-            return self.reject(course, rule, f"{label} has not acted")
+            return self.reject(course, "ledger_follows_program", f"{label} has not acted")
         course = course._replace(effects=course.effects | {label})
         if begins[0]["index"] < course.floor:
             return self.reject(course, "effects_keep_order", f"{label} began before what precedes it had ended", True)
@@ -122,8 +127,8 @@ class Model:
             return self.reject(course, "results_follow_program", f"no attempt of {label} has given the expected {outcome}")
         return course._replace(floor=max(course.floor, ends[0]["index"]))
 
-    def performs(self, course, label, rule="ledger_follows_program"):
-        begun = self.acts(course, label, rule)
+    def performs(self, course, label):
+        begun = self.acts(course, label)
         return begun and self.finishes(begun, label, "result")
 
     def passes(self, node, course, place):
@@ -134,14 +139,13 @@ class Model:
             yield course, outcome
 
     def on_step(self, node, label, course, place):
-        if course.cancel == DUE:
-            yield from self.cut(course)
-            return
-
         def with_undo(after, is_cut=False):
             undo = Undo(label, course.floor, after.floor if after.floor > course.floor else float("inf"), is_cut)
             return after._replace(undos=(*after.undos, undo)) if node.get("undo") and place.is_in_saga else after
 
+        if course.cancel == DUE:
+            yield from self.cut(with_undo(course, is_cut=True))
+            return
         # An attempt can count although it never ran.
         may_not_run = node.get("does") == "exhaust" and not self.evidence.is_undisturbed
         begun = self.acts(course, label)
@@ -185,6 +189,8 @@ class Model:
         evidence, name = self.evidence, node["label"]
         if label not in evidence.values:
             yield from self.cut(course)
+        if self.waived == "cancellation_arrives_once" and "ms" in node and evidence.is_cancelled:
+            yield course, "cancelled"
         if course.cancel == DUE:
             return
         if (opened := evidence.first("open", gate=name)) is not None:
@@ -225,7 +231,10 @@ class Model:
             outcomes, cancels = zip(*ends, strict=True)
             yield from self.cut(joined)
             if "cancelled" not in outcomes:
-                yield joined._replace(cancel=DUE if DUE in cancels else course.cancel), "failed" if "failed" in outcomes else "completed"
+                yield (
+                    joined._replace(cancel=DUE if DUE in cancels else course.cancel),
+                    "failed" if "failed" in outcomes else "completed",
+                )
 
     def on_race(self, node, label, course, place):
         branches = node["branches"]
@@ -289,11 +298,16 @@ class Model:
         begins, done = self.evidence.begins, course
         undos = [undo for undo in undos if undo.label in begins or f"undo {undo.label}" in begins or not undo.is_cut]
         for undo in undos:
-            if not (after := self.performs(done._replace(floor=course.floor), f"undo {undo.label}", "acted_steps_are_undone")):
+            if f"undo {undo.label}" not in begins:
+                return self.reject(done, "acted_steps_are_undone", f"{undo.label} has not been undone", True)
+            if not (after := self.performs(done._replace(floor=course.floor), f"undo {undo.label}")):
                 return False
             done = after._replace(floor=max(after.floor, done.floor))
         for earlier, later in itertools.permutations(undos, 2):
-            if earlier.until <= later.since and begins[f"undo {earlier.label}"][0]["index"] < begins[f"undo {later.label}"][0]["index"]:
+            if (
+                earlier.until <= later.since
+                and begins[f"undo {earlier.label}"][0]["index"] < begins[f"undo {later.label}"][0]["index"]
+            ):
                 return self.reject(done, "sagas_undo_in_reverse", f"{earlier.label} was undone before {later.label}", True)
         return done
 
@@ -312,6 +326,8 @@ class Model:
                 yield after, "completed" if is_detached else outcome
             elif self.is_swift and node["again"] == "other":
                 yield after, "stalled"
+            elif self.is_swift and self.evidence.sightings.get((f"{label}/again", outcome), child.floor) < child.floor:
+                self.reject(after, "used_id_runs_once", f"{label}/again has not waited for the first outcome", True)
             elif self.sees(after, f"{label}/again", outcome if self.is_swift else "failed", "used_id_runs_once"):
                 yield after._replace(floor=child.floor) if self.is_swift else after, "completed"
 

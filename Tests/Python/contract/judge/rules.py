@@ -4,13 +4,14 @@ import itertools
 
 from contract import programs
 from contract.judge.evidence import Violation
-from contract.judge.model import Model
+from contract.judge.model import WAIVABLE_RULES, Model
 
 # Each of these yields what is wrong. It holds at every moment, so it can judge a case whose run is still open.
 INVARIANTS = {}
 # These need the end of a case.
 FINAL_RULES = {
     "cancelled_context_begins_nothing": "In TypeScript and Swift, only clean-ups and compensations begin after a cancellation.",
+    "cancellation_arrives_once": "In Python, the operations after a cancellation run normally.",
     "ledger_follows_program": "Exactly those steps act that the program reaches.",
     "effects_keep_order": "A step begins only after the operations before it have ended.",
     "results_follow_program": "Each operation gives the code what it has produced.",
@@ -85,7 +86,9 @@ def patched_unless_passed(evidence):
             opened = [evidence.first("open", gate=gate) for gate in programs.gates_before(evidence.program, node["label"])]
             reached = max([evidence.first("start"), *filter(None, opened)])
             fleets = [entry for entry in evidence.events("fleet") if entry["index"] < index]
-            fleets = [entry for entry in fleets if entry["index"] < reached][-1:] + [one for one in fleets if one["index"] > reached]
+            fleets = [entry for entry in fleets if entry["index"] < reached][-1:] + [
+                one for one in fleets if one["index"] > reached
+            ]
             if "edit" not in node or not any("old" in entry["versions"] for entry in fleets):
                 yield f"{label} is false, although only code with the patch has served since the run could reach it"
 
@@ -102,7 +105,12 @@ def used_id_runs_once(evidence):
         is_other = label.endswith("/again") and evidence.node(label)["again"] == "other"
         if is_other and (value == "completed" or evidence.language == "swift"):
             yield f"{label} has {value}, although another request has used its id"
-        elif label.endswith("/again") and evidence.language == "swift" and value == "failed" and not _can_fail(evidence.node(label)):
+        elif (
+            label.endswith("/again")
+            and evidence.language == "swift"
+            and value == "failed"
+            and not _can_fail(evidence.node(label))
+        ):
             yield f"{label} has not got the first outcome"
 
 
@@ -235,7 +243,9 @@ def check_gives_workers_verdict(evidence):
 
 
 def _stalls_by_itself(evidence):
-    return any(node["op"] in ("pair", "poll") and "edit" not in node or node.get("again") == "other" for node in evidence.nodes.values())
+    return any(
+        node["op"] in ("pair", "poll") and "edit" not in node or node.get("again") == "other" for node in evidence.nodes.values()
+    )
 
 
 def _exact_attempt_count(node):
@@ -246,10 +256,8 @@ def _exact_attempt_count(node):
 
 
 def _final_violations(evidence):
-    cancels_once = evidence.language == "python"
-    if violation := Model(evidence, cancels_once).violation():
-        if not cancels_once and evidence.is_cancelled and not Model(evidence, cancels_once=True).violation():
-            yield Violation("cancelled_context_begins_nothing", "the run has begun further operations after its cancellation")
+    if violation := Model(evidence).violation():
+        yield from (Violation(rule, FINAL_RULES[rule]) for rule in WAIVABLE_RULES if not Model(evidence, rule).violation())
         yield violation
     ending = evidence.ending
     if ending.open_children:

@@ -216,7 +216,9 @@ class Scope:
         else:
             self.seen[label] = await outcome(request)
         if "again" in node:
-            self.seen[f"{label}/again"] = await outcome(request | {"seen": {} if node["again"] == "same" else {"request": "other"}})
+            self.seen[f"{label}/again"] = await outcome(
+                request | {"seen": {} if node["again"] == "same" else {"request": "other"}}
+            )
 
     async def on_call(self, node, label):
         await self.ctx.child(book.of(self.case), label)

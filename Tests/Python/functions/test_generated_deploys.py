@@ -1,7 +1,8 @@
 """Random apps take an edit under load: both versions serve side by side, then the new one, then the old one.
 
 A safe edit stalls nothing. No edit gives a wrong effect, and one of the versions finishes each run, or its message names the line that will.
-One worker serves many apps, so that a round needs few processes.
+One worker serves many apps, so that a round needs few processes. The contract's suite deploys edits of steps and patches. These variants
+add the edits of models, parameters, queues and calls of other runs.
 """
 
 import collections
@@ -23,7 +24,7 @@ from support import run_options
 from support.nodes import wait_for
 from support.temporal_player import Player
 
-pytestmark = needs_raftoral
+pytestmark = [needs_raftoral, pytest.mark.variant]
 ROUND_COUNT = run_options.size(1, 50)
 OLD, NEW = 0, 1
 RESTING = pb.WAIT_REASON_SIGNAL, pb.WAIT_REASON_CHILD, pb.WAIT_REASON_KEY
@@ -231,7 +232,6 @@ def test_a_safe_edit_stalls_nothing_and_no_edit_gives_a_wrong_effect_or_strands_
     assert counts["shared"] > counts["orders"] / 4 and counts["stalled"]
 
 
-@pytest.mark.variant
 @pytest.mark.parametrize("packages", ["c115e7a5"], indirect=True)
 def test_the_judge_finds_that_safe_edits_break_release_0_6(processes, address, language, packages):
     dealt = [["length of a wait", "unset field"]] * 4

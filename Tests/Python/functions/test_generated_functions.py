@@ -1,6 +1,7 @@
 """Random functions on three shards, while workers and nodes are killed and frozen. A ledger of their effects judges them.
 
-`--seed` chooses programs and faults.
+The contract's suite judges steps, sagas, races, children, cancellations and timeouts. This variant adds what only the SDKs have, or the
+suite lacks: maps, limits, large values, lists, unawaited branches and shards. `--seed` chooses programs and faults.
 """
 
 import asyncio
@@ -62,6 +63,7 @@ async def run_all(site, programs, harm):
 
 @needs_raftoral
 @pytest.mark.long
+@pytest.mark.variant
 def test_generated_functions_end_rightly_under_faults(processes, language):
     groups, drawn = Groups(processes, 3 if IS_LONG else 1), random.Random(SEED)
     groups.spread("shop", 3)

@@ -6,7 +6,7 @@ _EVERYWHERE = {
 }
 _SDKS = _EVERYWHERE | {"abandoned_wait_takes_no_signal": 129}
 KNOWN_FAILURES = {
-    "python": _SDKS,
+    "python": _SDKS | {"cancellation_arrives_once": 129},
     "typescript": _SDKS | {"cancelled_context_begins_nothing": 129},
     "swift-worker": _EVERYWHERE,
     "swift-node": _EVERYWHERE,

@@ -157,7 +157,7 @@ public class WorkflowContext: @unchecked Sendable {
     /// Call it at the beginning of `run`, sort the loop, and remove the call when those runs have ended. A step with a new id may then
     /// begin before the code has reached all recorded ones. So a changed id acts again, and a loop that leaves at its first success
     /// can succeed with a second item.
-    public func allowNewOrder() { ownExecution?.calls.keepsOrder = false }
+    public func allowNewOrder() { ownExecution?.calls.gate?.calls.keepsOrder = false }
 
     /// True while the code repeats what it did in an earlier execution. False in the bodies of steps, which are not repeated.
     public var isReplaying: Bool { ownExecution?.calls.isReplaying ?? false }

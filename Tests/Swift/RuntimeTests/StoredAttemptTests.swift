@@ -214,11 +214,16 @@ final class StoredAttemptTests: XCTestCase {
             }
         }
         cluster.run()
-        send("a", "a")
-        try cluster.deploy(choosing(["end", "a"]), for: id)
-        cluster.run()
-        let stall = try cluster.run(id).stalled
-        XCTAssertTrue(stall.contains("the choices of a select"), stall)
+        // The first time, the run waits in its first select.
+        for _ in 1...2 {
+            XCTAssertNotEqual(try cluster.verdict(on: id, with: choosing(["end", "a"])), .same)
+            try cluster.deploy(choosing(["end", "a"]), for: id)
+            cluster.run()
+            let stall = try cluster.run(id).stalled
+            XCTAssertTrue(stall.contains("the choices of a select"), stall)
+            try cluster.deploy(choosing(["a", "end"]), for: id)
+            send("a")
+        }
         try cluster.deploy(choosing(["a", "end", "b"]), for: id)
         send("b", "a", "end")
         XCTAssertEqual(try cluster.outcome(id), "completed 5")

@@ -163,6 +163,7 @@ extension Execution {
         if state.firstTaskMilliseconds > 0 {
             return Wait(kind: .delayedStart, queue: queue, untilMilliseconds: state.firstTaskMilliseconds)
         }
+        if let wait = swift.waitForRetry { return wait }
         let timer = timers.open.min { $0.fireMilliseconds < $1.fireMilliseconds }
         if timer == nil, awaitedMessage != nil || !isSwiftWorkflow && operation == nil && children.open.isEmpty,
             let limit = state.reachedMessageLimit

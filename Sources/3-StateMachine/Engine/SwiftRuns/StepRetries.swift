@@ -49,6 +49,17 @@ extension SwiftPart {
         }
     }
 
+    /// That of the step whose delay ends first.
+    var waitForRetry: Wait? {
+        guard let delay = run.swiftMemory.failures.delays.first, let index = index(ofOpenStep: delay.position) else {
+            return nil
+        }
+        return Wait(
+            kind: .timer, queue: Execution.functionQueue, untilMilliseconds: delay.dueMilliseconds,
+            name: openSteps[index].name.shortened(to: Trouble.nameByteCountMax),
+            attempt: Int32(clamping: Int(openSteps[index].attempt) + 1))
+    }
+
     /// That of the first step which keeps failing.
     var troubleOfSteps: Trouble? {
         guard run.isRunning, let position = run.swiftMemory.failures.persisting.first,

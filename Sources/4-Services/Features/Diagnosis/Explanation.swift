@@ -244,6 +244,7 @@ struct Explanation {
             return "the end of its pause" + (reason.map { ": \"\($0)\"" } ?? "")
         case .key: return "its key"
         case .child: return other.phrase
+        case .timer where wait?.attempt ?? 0 > 0: return "the next attempt of step \"\(name)\""
         case .timer: return name.isEmpty ? "a timer" : "timer \"\(name)\""
         case .delayedStart: return "its start time"
         default: return name.isEmpty ? "a signal" : "signal \(name)"

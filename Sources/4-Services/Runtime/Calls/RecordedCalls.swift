@@ -36,14 +36,11 @@ final class RecordedCalls {
     private(set) var isReordered = false
     /// Of all records together.
     private(set) var traits: CallTraits = []
-    private let adviceOnOrder: String
+    /// No new call acts while the history has calls that the code has not reached, and the tasks of the code keep their order.
+    var keepsOrder: Bool
 
     init(_ run: WorkflowRun, _ names: inout CallNames) {
-        adviceOnOrder =
-            run.format.keepsOrder
-            ? ". If an id has changed, or comes from a clock or a random value, restore it. If the same ids only come in "
-                + "another order, sort the items of the loop, and let this run finish by context.allowNewOrder()"
-            : ". If the code has not changed, its ids come in another order: sort the items of the loop"
+        keepsOrder = run.format.keepsOrder
         for event in run.records {
             let anchor = Anchor(stored: event.call.anchor, at: event.position)
             let record = Record(
@@ -193,7 +190,8 @@ final class RecordedCalls {
     /// For a call that has moved to another task, or that follows a loop whose last item is another one now.
     private func next(_ call: Call, by branch: Branch) -> Record? {
         guard let namesakes = byLabel[call.label] else { return nil }
-        if branch.anchor.beginsBranch, !isReordered, namesakes.count == 1,
+        // This match is lost when the code repeats the call, as a `select` in a loop does. No code could then replay the run.
+        if !keepsOrder, branch.anchor.beginsBranch, !isReordered, namesakes.count == 1,
             let only = first(of: namesakes, where: \.anchor.beginsBranch)
         {
             return only
@@ -286,4 +284,15 @@ final class RecordedCalls {
             hasPaused ? "the \(record.call.title) has paused there" : "the history holds the \(record.call.title)"
         return .divergence(at: record.position, "\(fact), the code \(deed)\(isReordered ? adviceOnOrder : "")")
     }
+
+    private var adviceOnOrder: String {
+        guard keepsOrder else {
+            return ". If the code has not changed, its ids come in another order: sort the items of the loop"
+        }
+        return ". If a name or an id has changed, or comes from a clock or a random value, restore it. "
+            + Self.newOrderAdvice
+    }
+
+    static let newOrderAdvice =
+        "If only the order of a loop differs, sort the items of the loop, and let this run finish by context.allowNewOrder()"
 }

@@ -68,7 +68,7 @@ final class ReplayGate {
     /// Returns when the code has reached all that the history has, including a cancellation. Throws if the run stalls instead.
     func waitForVerdict() async throws {
         // In these cases the code may reach the rest only behind the step.
-        guard execution.calls.keepsOrder, !execution.run.isRepaired else { return }
+        guard calls.keepsOrder, !execution.run.isRepaired else { return }
         let wait = execution.makeDelayID()
         verdictWaits.append(wait)
         try await execution.waitForChange(as: wait, outlastsTask: true)
@@ -152,7 +152,7 @@ final class ReplayGate {
             return true
         }
         let holdsCalls = !held.isEmpty || execution.markers.holdStepsForGate
-        let followsNewOrder = calls.isReordered && !execution.calls.keepsOrder
+        let followsNewOrder = calls.isReordered && !calls.keepsOrder
         let mayComeLater = !holdsCalls && !isDelayed && (followsNewOrder || execution.run.isRepaired)
         // A loop that sleeps between its items has yet to reach the others.
         let isLoopAsleep =
@@ -174,7 +174,8 @@ final class ReplayGate {
 
     private func deed(insteadOf missed: RecordedCalls.Record) -> String {
         if held.values.contains(where: { $0.call.label == missed.call.label }) {
-            return "asks for it at another place. Keep the order of tasks, and of the choices of a select"
+            let advice = calls.keepsOrder && !calls.isReordered ? ". " + RecordedCalls.newOrderAdvice : ""
+            return "asks for it at another place. Keep the order of tasks, and of the choices of a select" + advice
         }
         let asked = held.keys.filter { $0 > missed.position }.min() ?? held.keys.min()
         return asked.flatMap { held[$0] }.map { "asks for the \($0.call.title)" }
@@ -185,7 +186,7 @@ final class ReplayGate {
         // A repair removes a failure, and may keep what has followed it.
         if execution.run.isRepaired, position < missed { return true }
         let isWanted = !new.isCancelled && (execution.run.cancelIndex == 0 || new.call.isCompensation)
-        return isWanted && !execution.calls.keepsOrder && calls.admits(new.call)
+        return isWanted && !calls.keepsOrder && calls.admits(new.call)
     }
 
     func mismatch(of record: RecordedCalls.Record, _ deed: String) -> Stall {

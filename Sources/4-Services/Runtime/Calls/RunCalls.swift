@@ -27,14 +27,11 @@ final class RunCalls {
     private var passedPatches: Set<UTF8Key> = []
     /// The code visits its subjects in another order than an earlier execution.
     private(set) var isReordered = false
-    /// No new call acts while the history has calls that the code has not reached.
-    var keepsOrder: Bool
 
     init(_ run: WorkflowRun, _ branches: Branches, _ strictness: Strictness) {
         self.run = run
         self.branches = branches
         isStrict = strictness.holds(in: run.format)
-        keepsOrder = run.format.keepsOrder
         replayEnd = run.openSteps.keys.reduce(run.records.last.map { $0.position + 1 } ?? 0) { max($0, $1 + 1) }
     }
 

@@ -77,7 +77,9 @@ package enum JSON {
         case .valueNotFound(let type, let context): return "expected \(type)\(path(context)), found null"
         case .dataCorrupted(let context):
             // The decoder calls everything "not valid JSON" that it cannot take, a number that does not fit among it.
-            return (context.underlyingError.map { "\($0)" } ?? context.debugDescription) + path(context)
+            let text = context.debugDescription.replacing(
+                "The given data was not valid JSON.", with: "it is no JSON, or has a number that does not fit its type")
+            return (context.underlyingError.map { "\($0)" } ?? text) + path(context)
         @unknown default: return "\(error)"
         }
     }

@@ -13,7 +13,7 @@ class Ledger:
         self.count = 0
         # Events of the whole round stand under None.
         self.by_case = collections.defaultdict(list)
-        # The newest entry of each step, by the id of its run and its label.
+        # The newest entry of each step, by the id of its run, and then by its label and its worker.
         self.steps = collections.defaultdict(dict)
         self.step_count = 0
 
@@ -28,8 +28,9 @@ class Ledger:
                 self.count += 1
                 self.by_case[entry.get("case")].append(entry)
                 if "label" in entry:
-                    self.step_count += entry["label"] not in self.steps[entry["run"]]
-                    self.steps[entry["run"]][entry["label"]] = entry
+                    steps, step = self.steps[entry["run"]], (entry["label"], entry["worker"])
+                    self.step_count += step not in steps
+                    steps[step] = entry
 
     def entries(self, case):
         return sorted(self.by_case[case] + self.by_case[None], key=lambda entry: entry["index"])

@@ -198,14 +198,11 @@ class Round:
         await self.each(ended, release)
         self.finishing = {name for name in [*self.finishing, *ended] if name not in self.results}
         pending = set(self.finishing)
-        async for found, _ in self.polls(PROGRESS_SECONDS_MAX):
-            await self.each([name for name in pending if self.may_have_settled(name, found.get(name, {}))], settle)
+        async for found, is_unchanged in self.polls(PROGRESS_SECONDS_MAX):
+            await self.each([name for name in pending if is_unchanged or name not in found], settle)
             if not pending:
                 return
         await self.each(list(pending), lambda name: settle(name, is_final=True))
-
-    def may_have_settled(self, name, waits):
-        return all(wait and self.is_resting(name, run, wait) for run, wait in waits.items())
 
     async def settle(self, name, waits, stage, is_final):
         """Returns whether the case is done for this stage. A run that is open gets its time, unless it is right to be open."""

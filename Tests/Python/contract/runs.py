@@ -59,7 +59,15 @@ class Runs:
     async def start(self, name, **options):
         queue, function = self.places[name]
         request = {"case": name, "body": "", "suffix": "", "seen": {}}
-        return await self.app.remote(function, queue=queue).options(id=name, **options).start(request)
+        deadline = time.monotonic() + PATIENCE
+        while True:
+            try:
+                return await self.app.remote(function, queue=queue).options(id=name, **options).start(request)
+            except raftoral.CallError as error:
+                # The first node with Swift code tells the cluster about its types a moment after it has started.
+                if error.reason != "UNKNOWN_WORKFLOW_TYPE" or time.monotonic() > deadline:
+                    raise
+            await asyncio.sleep(0.1)
 
     async def perform(self, name, action):
         """The ledger gets one entry before an action, and for some another when the cluster has acknowledged it."""

@@ -15,7 +15,7 @@ from contract.judge.evidence import Violation
 NEVER, MAYBE, DUE = "never", "maybe", "due"
 # The outcomes of an operation that does not end. The other outcomes are `completed`, `failed` and `cancelled`.
 BLOCKED = "stalled", "paused", "waiting"
-WAIVABLE_RULES = "cancelled_context_begins_nothing", "cancellation_arrives_once"
+WAIVABLE_RULES = "cancelled_context_begins_nothing", "cancellation_arrives_once", "used_id_runs_once"
 
 
 class Undo(NamedTuple):
@@ -102,12 +102,10 @@ class Model:
         if course.cancel != NEVER:
             yield course._replace(cancel=NEVER if self.cancels_once else DUE), "cancelled"
 
-    def sees(self, course, label, value, rule="results_follow_program"):
+    def sees(self, course, label, value):
         """Whether the code can have got this value here. None stands for no value."""
         seen = self.evidence.values.get(label, value)
-        return seen == value or self.reject(
-            course, rule, f"{label} gave {seen}, and not {value}", rule != "results_follow_program"
-        )
+        return seen == value or self.reject(course, "results_follow_program", f"{label} gave {seen}, and not {value}")
 
     def acts(self, course, label):
         """The course after this effect has begun, or False."""
@@ -315,7 +313,7 @@ class Model:
         yield from self.cut(course)
         if course.cancel == DUE:
             return
-        is_detached = node.get("detached")
+        is_detached, joins = node.get("detached"), self.is_swift and self.waived != "used_id_runs_once"
         start = Course(course.effects, course.floor, NEVER if is_detached else course.cancel)
         for child, outcome in self.run(node["body"], start, Place(place.suffix)):
             after = course._replace(effects=child.effects, floor=course.floor if is_detached else child.floor)
@@ -324,12 +322,10 @@ class Model:
                 continue
             if "again" not in node:
                 yield after, "completed" if is_detached else outcome
-            elif self.is_swift and node["again"] == "other":
+            elif joins and node["again"] == "other":
                 yield after, "stalled"
-            elif self.is_swift and self.evidence.sightings.get((f"{label}/again", outcome), child.floor) < child.floor:
-                self.reject(after, "used_id_runs_once", f"{label}/again has not waited for the first outcome", True)
-            elif self.sees(after, f"{label}/again", outcome if self.is_swift else "failed", "used_id_runs_once"):
-                yield after._replace(floor=child.floor) if self.is_swift else after, "completed"
+            elif self.sees(after, f"{label}/again", outcome if joins else "failed"):
+                yield after._replace(floor=child.floor) if joins else after, "completed"
 
     def on_call(self, node, label, course, place):
         """A call that completes in spite of a cancellation returns, so its compensation is registered."""

@@ -95,7 +95,7 @@ def patched_unless_passed(evidence):
 
 @invariant
 def used_id_runs_once(evidence):
-    """A child with a used id does not run again."""
+    """A child with a used id does not run again. In Swift, the same request gets the first outcome, and another one stalls."""
     for child in evidence.nodes.values():
         labels = {node["label"] for node in programs.walk(child["body"])} if "again" in child else ()
         for label, begins in evidence.begins.items():
@@ -257,7 +257,7 @@ def _exact_attempt_count(node):
 
 def _final_violations(evidence):
     if violation := Model(evidence).violation():
-        yield from (Violation(rule, FINAL_RULES[rule]) for rule in WAIVABLE_RULES if not Model(evidence, rule).violation())
+        yield from (Violation(rule, RULES[rule]) for rule in WAIVABLE_RULES if not Model(evidence, rule).violation())
         yield violation
     ending = evidence.ending
     if ending.open_children:

@@ -96,6 +96,12 @@ def labels_from_edit(program):
     return {one["label"] for one in walk(sequence[sequence.index(node) :], enters_runs=False) if one["op"] != "call"}
 
 
+def labels_after_edit(program):
+    """The operations after the outermost one that contains the edit. A run may reach them without passing the edited one."""
+    index = next(index for index, node in enumerate(program) if edited([node]))
+    return {node["label"] for node in walk(program[index + 1 :], enters_runs=False)}
+
+
 def gates_before(nodes, label):
     """The gates that a run has surely passed when it reaches this operation, or None if the operations lack it."""
     passed = []

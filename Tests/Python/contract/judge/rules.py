@@ -68,6 +68,13 @@ def open_steps_are_stored(evidence):
     earlier, crossing = _crossing(evidence)
     if crossing and all((evidence.end_of(entry) or {}).get("outcome") not in ("result", "failure") for entry in earlier):
         yield f"{crossing['label']} has acted in the {crossing['version']} code, although {earlier[0]['label']} was open"
+    # An edit within a block shows only if its step acts after one that follows the block.
+    for first in earlier[:1]:
+        labels = programs.labels_after_edit(evidence.program) - programs.labels_from_edit(evidence.program)
+        for entry in evidence.events("begin"):
+            is_overtaken = entry["index"] < first["index"] and entry["version"] != first["version"]
+            if is_overtaken and programs.base_label(entry["label"]) in labels:
+                yield f"{first['label']} has acted in the {first['version']} code, although {entry['label']} had begun"
 
 
 @invariant

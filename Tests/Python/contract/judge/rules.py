@@ -68,6 +68,13 @@ def open_steps_are_stored(evidence):
     earlier, crossing = _crossing(evidence)
     if crossing and all((evidence.end_of(entry) or {}).get("outcome") not in ("result", "failure") for entry in earlier):
         yield f"{crossing['label']} has acted in the {crossing['version']} code, although {earlier[0]['label']} was open"
+    # An edit within a block shows only if its step acts after one that follows the block.
+    for first in earlier[:1]:
+        labels = programs.labels_after_edit(evidence.program) - programs.labels_from_edit(evidence.program)
+        for entry in evidence.events("begin"):
+            is_overtaken = entry["index"] < first["index"] and entry["version"] != first["version"]
+            if is_overtaken and programs.base_label(entry["label"]) in labels:
+                yield f"{first['label']} has acted in the {first['version']} code, although {entry['label']} had begun"
 
 
 @invariant
@@ -95,7 +102,7 @@ def patched_unless_passed(evidence):
 
 @invariant
 def used_id_runs_once(evidence):
-    """A child with a used id does not run again."""
+    """A child with a used id does not run again. In Swift, the same request gets the first outcome, and another one stalls."""
     for child in evidence.nodes.values():
         labels = {node["label"] for node in programs.walk(child["body"])} if "again" in child else ()
         for label, begins in evidence.begins.items():
@@ -257,7 +264,7 @@ def _exact_attempt_count(node):
 
 def _final_violations(evidence):
     if violation := Model(evidence).violation():
-        yield from (Violation(rule, FINAL_RULES[rule]) for rule in WAIVABLE_RULES if not Model(evidence, rule).violation())
+        yield from (Violation(rule, RULES[rule]) for rule in WAIVABLE_RULES if not Model(evidence, rule).violation())
         yield violation
     ending = evidence.ending
     if ending.open_children:

@@ -6,7 +6,7 @@ _EVERYWHERE = {
 }
 _SDKS = _EVERYWHERE | {"abandoned_wait_takes_no_signal": 129}
 KNOWN_FAILURES = {
-    "python": _SDKS | {"cancellation_arrives_once": 129},
+    "python": _SDKS,
     "typescript": _SDKS | {"cancelled_context_begins_nothing": 129},
     "swift-worker": _EVERYWHERE,
     "swift-node": _EVERYWHERE,

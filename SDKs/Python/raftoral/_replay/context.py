@@ -120,15 +120,21 @@ class Context(Calls):
         reasons: dict[int, Unfit] = {}
         if (value := run.signals.take(run, name, type, reasons)) is not NOTHING:
             return value
-        limit = contextlib.nullcontext() if timeout is None else asyncio.timeout(self._wait_seconds(timeout))
+        limit = None if timeout is None else asyncio.timeout(self._wait_seconds(timeout))
+        task = asyncio.current_task()
+        cancel_count = task.cancelling() if task else 0
         run.timed_signal = name
         try:
-            async with limit:
+            async with limit or contextlib.nullcontext():
                 run.timed_signal = None
                 while value is NOTHING:
                     await run.signals.arrival(run, name, calling_line(), reasons)
                     value = run.signals.take(run, name, type, reasons)
-        except TimeoutError:
+        except (TimeoutError, asyncio.CancelledError) as error:
+            # Before Python 3.11.3, `asyncio.timeout` raises `CancelledError` in a task that has been cancelled earlier.
+            has_only_expired = limit and limit.expired() and task and task.cancelling() <= cancel_count
+            if isinstance(error, asyncio.CancelledError) and not (has_only_expired and run.rules.times_out_after_cancellation):
+                raise
             if default is _MISSING:
                 raise TimedOut(f"the signal '{name}' has not arrived in time") from None
             return default

@@ -102,6 +102,8 @@ class Format:
         self.compares_bodies = since_4
         # A step that raises `UsageError` pauses at once. Without this, that is its final failure.
         self.pauses_on_misuse = since_4
+        # A wait for a signal times out as usual after a cancellation, also before Python 3.11.3.
+        self.times_out_after_cancellation = since_4
 
         # These are all that the option `strict` decides: values that lose a part, and repeated steps without ids.
         self.refuses_losses = is_strict

@@ -7,12 +7,14 @@ struct Mistake: Workflow {
 
     func run(_ kind: String, _ context: Context<Self>) async throws -> Int {
         let empty = Array(kind.utf8.dropFirst(100))
-        switch FileManager.default.fileExists(atPath: "fixed") ? "" : kind {
-        case "trap": return Int(empty[0])
-        case "recursion": return Self.depth(empty.count)
-        case "step": return try await context.step("index") { Int(empty[0]) }
-        case "detached": return try await context.step("index") { await Task.detached { Int(empty[0]) }.value }
-        case "block": return Int(sleep(600))
+        let isFixed = FileManager.default.fileExists(atPath: "fixed")
+        switch kind {
+        case "trap" where !isFixed: return Int(empty[0])
+        case "recursion" where !isFixed: return Self.depth(empty.count)
+        case "step": return try await context.step("index") { isFixed ? 0 : Int(empty[0]) }
+        case "detached":
+            return try await context.step("index") { await Task.detached { isFixed ? 0 : Int(empty[0]) }.value }
+        case "block" where !isFixed: return Int(sleep(600))
         default: return 0
         }
     }
@@ -36,6 +38,7 @@ struct Wages: Workflow {
     let world: World
 
     func run(_ wages: [String: Int], _ context: Context<Self>) async throws -> Int {
+        context.allowNewOrder()
         for payee in wages.keys {
             try await context.step("pay", id: payee) { key in
                 try world.act("pay", "\(context.workflowID)/\(payee)", key)

@@ -26,7 +26,7 @@ from compatibility.replayed_rows import changed_rows, rows_of
 from compatibility.upgrades import Cluster, exchange, lead, listed_levels, wait_for_own_level
 from compatibility.workflows_in_flight import WorkflowsInFlight
 from faults.order_clients import Shop, audit, kinds_of
-from faults.test_order_workers import Fleet
+from faults.order_fleet import Fleet
 from membership.equal_nodes import Site
 from sharding import couriers
 from sharding.groups import Groups

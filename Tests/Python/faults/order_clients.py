@@ -29,7 +29,7 @@ class Shop:
 
     def __init__(self, nodes, world):
         self.nodes, self.world = nodes, world
-        self.reminded, self._lock, self._unfinished = set(), threading.Lock(), ""
+        self.acts, self._lock, self._unfinished = set(), threading.Lock(), ""
 
     def ask(self, method, request, timeout=20):
         deadline = time.monotonic() + 300
@@ -49,15 +49,12 @@ class Shop:
             if error.code() != grpc.StatusCode.NOT_FOUND:
                 raise
 
-    def wait_for_reminder(self, name):
-        while name not in self.reminded:
+    def wait_for_act(self, verb, name):
+        while (verb, name) not in self.acts:
             with self._lock:
                 # A read may see the beginning of a line that is being written.
                 *lines, self._unfinished = (self._unfinished + self.world.read()).split("\n")
-                for line in lines:
-                    verb, order, _ = line.split(" ")
-                    if verb == "remind":
-                        self.reminded.add(order)
+                self.acts.update(tuple(line.split(" ")[:2]) for line in lines)
             time.sleep(0.05)
 
     def order(self, name, kind):
@@ -69,8 +66,10 @@ class Shop:
         for answer in answers:
             if answer is None:
                 # The reminder comes when nobody has answered.
-                self.wait_for_reminder(name)
+                self.wait_for_act("remind", name)
             elif answer == "cancel":
+                # An earlier cancellation would keep the charge from beginning, and leave nothing to refund.
+                self.wait_for_act("charge", name)
                 self.tell("CancelWorkflow", pb.CancelWorkflowRequest(workflow_id=name, reason="changed her mind"))
             else:
                 self.tell("SignalWorkflow", pb.SignalWorkflowRequest(

@@ -22,7 +22,7 @@ FATES = {
             object chosen_ids abandoned_steps""",
         LOCAL: """closed_index sticky reset_run queried_index namespace group_id deleted limits slot lent_index borrowed_index
             lingering_attempts transfer taken_deliveries is_of_restored""",
-        REFUSED: "function swift_pauses open_swift_steps operations callbacks remote_outbox turns activity operation",
+        REFUSED: "function swift_pauses open_swift_steps operations callbacks remote_outbox turns activity operation joiners",
         "a backoff or a diagnosis begins anew": """next_attempt spoilt_task_count outbox_milliseconds outbox_wait_milliseconds trouble
             is_taken_by_sdk failure_verdict""",
         "the retry is refused, because its token or its pause is over": "decided_step answer_fingerprints",

@@ -4,7 +4,7 @@ extension WorkflowContext {
     /// Runs `body` at least once, and records its result exactly once.
     ///
     /// ```swift
-    /// for (payee, cents) in wages {
+    /// for (payee, cents) in wages.sorted(by: { $0.key < $1.key }) {
     ///     try await context.step("pay", id: payee) { key in try await bank.pay(payee, cents, key: key) }
     /// }
     /// ```

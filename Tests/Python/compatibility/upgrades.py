@@ -2,6 +2,7 @@
 
 import signal
 
+import grpc
 import raftoral_pb2 as pb
 
 from faults.workflow_load import Load, check_results, check_values
@@ -15,6 +16,8 @@ def exchange(nodes, place, version, *flags):
     node.send(signal.SIGTERM)
     assert node.wait() == 0, node.err.text
     nodes[place] = version.node(*flags, port=node.port).wait_until_running()
+    # Clients that have called the stopped node share its broken connection.
+    grpc.channel_ready_future(nodes[place].channel).result(PATIENCE)
     goal = {g.group_id: g.applied_index for n in nodes for g in n.status().groups}
     wait_for("it has caught up", lambda: all(g.applied_index >= goal[g.group_id] for g in nodes[place].status().groups))
 

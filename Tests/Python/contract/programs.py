@@ -97,9 +97,12 @@ def labels_from_edit(program):
 
 
 def labels_after_edit(program):
-    """The operations after the outermost one that contains the edit. A run may reach them without passing the edited one."""
+    """The operations after the outermost one that contains the edit. A run may reach them without passing the edited one.
+
+    The body of a call runs in its object, so its version says nothing about the caller's.
+    """
     index = next(index for index, node in enumerate(program) if edited([node]))
-    return {node["label"] for node in walk(program[index + 1 :], enters_runs=False)}
+    return {node["label"] for node in walk(program[index + 1 :], enters_runs=False) if node["op"] != "call"}
 
 
 def gates_before(nodes, label):

@@ -138,7 +138,11 @@ def misuse_pauses(evidence):
     """A step that misuses the SDK pauses at once. It is no outcome that the code could see."""
     for label, ends in evidence.ends.items():
         if ends[0]["outcome"] == "misuse" and not evidence.is_cancelled:
-            later = [entry for entry in evidence.events("begin") if entry["index"] > ends[0]["index"]]
+            # A child that the run has not awaited continues by itself.
+            detached = (node["body"] for node in programs.walk(evidence.program) if node.get("detached"))
+            others = {node["label"] for body in detached for node in programs.walk(body)} - {programs.base_label(label)}
+            begins = (entry for entry in evidence.events("begin") if programs.base_label(entry["label"]) not in others)
+            later = [entry for entry in begins if entry["index"] > ends[0]["index"]]
             has_continued = any(entry["label"] != label or evidence.is_undisturbed for entry in later)
             if has_continued or evidence.ending.status != "running":
                 yield f"the run has continued after the misuse in {label}"

@@ -117,11 +117,15 @@ extension Auditor {
 }
 
 extension Evidence {
-    /// Only a run that can be repaired keeps the results that come after its end.
+    /// Only a run that can be repaired keeps the results that come after its end. A reset passes them to its new run, so a second
+    /// reset of the same run finds none.
     fileprivate func hasAbandoned(_ operation: OperationName, in workflowID: String) -> Bool {
-        runs(of: workflowID).contains { run in
-            [.workflowExecutionCompleted, .workflowExecutionCanceled, .workflowExecutionContinuedAsNew]
+        let all = runs(of: workflowID)
+        return all.contains { run in
+            let isFinal = [.workflowExecutionCompleted, .workflowExecutionCanceled, .workflowExecutionContinuedAsNew]
                 .contains(run.end?.eventType)
+            let resetCount = all.count { $0.origin?.baseRunID == run.runID }
+            return (isFinal || resetCount > 1)
                 && run.steps.contains { $0.end == nil && $0.operation?.tag == operation.tag }
         }
     }

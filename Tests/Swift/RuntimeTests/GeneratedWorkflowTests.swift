@@ -42,7 +42,16 @@ final class GeneratedWorkflowTests: XCTestCase {
         for seed: UInt64 in 1...40 { XCTAssertNil(try DrawnCase(seed: seed).firstFaultOfPauses(), "seed \(seed)") }
     }
 
-    func test_runsWithTheRulesOfTheLastReleaseFail() throws {
+    func test_runsOfLevel11FinishByTheirRules_alsoWithinAnUnsortedLoop() throws {
+        var counts: [String: Int] = [:]
+        for seed: UInt64 in [2_412, 11_176] + Array(1...20) {
+            XCTAssertNil(try DrawnCase(seed: seed, level: Version.contractLevel).firstFault(&counts), "seed \(seed)")
+        }
+        XCTAssertGreaterThan(counts["ended", default: 0], 100)
+        XCTAssertNil(counts["took a new order"])
+    }
+
+    func test_runsWithTheRulesOfLevel9Fail() throws {
         var counts: [String: Int] = [:]
         let faults = try (1...100).compactMap { try DrawnCase(seed: $0, level: 9).firstFault(&counts) }
         for kind in ["has a second key", "has the key of", "no undisturbed run", "has a second attempt"] {

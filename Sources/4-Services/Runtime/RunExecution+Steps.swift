@@ -76,6 +76,11 @@ extension RunExecution {
         }
         var postponedCount: UInt32 = 0
         var lastError: (any Error)?
+        // The attempts of an earlier owner have begun the policy's duration, so a postponed attempt must not begin it anew.
+        if series.count > 1 {
+            lastError = WorkflowFailure(
+                run.openSteps[claim.position]?.failure?.message ?? "its node or worker was lost")
+        }
         openBodyCount += 1
         var isReported = false
         defer {

@@ -6,7 +6,8 @@ import Synchronization
 /// What an execution holds back while an operator has paused its run.
 ///
 /// The code receives no record, no attempt begins, and the run does not end. Attempts that have begun are recorded. The execution
-/// stays in memory unless it only waits, because a replay would forget its failed attempts. A paused run gets no new execution.
+/// stays in memory unless it only waits, because a run of an earlier level would forget its failed attempts. A paused run gets no
+/// new execution.
 struct RunPause {
     fileprivate var heldAttempts: [WaitID] = []
     var heldEnd: Command?

@@ -109,6 +109,20 @@ final class StoredAttemptTests: XCTestCase {
         XCTAssertEqual(cluster.pausedIDs(id), ["0/call"])
     }
 
+    func test_aStepFailsWhenTheRestOfItsDurationPassesWhileANewOwnerStoresItsAttempt() throws {
+        let retry = RetryPolicy(initialBackoff: .milliseconds(999), durationMax: .seconds(1))
+        let (cluster, id) = try TestCluster.running(failing(retry), until: .milliseconds(500))
+        try cluster.deploy(cluster.registry, for: id)
+        cluster.fault = { [clock = cluster.clock] _ in
+            clock.advance(to: clock.now + .milliseconds(5))
+            return nil
+        }
+        cluster.run(until: .seconds(30))
+        XCTAssertEqual(try cluster.run(id).status, .failed)
+        XCTAssertEqual(try cluster.run(id).records.first?.failure.contains("Outage"), true)
+        XCTAssertEqual(ledger.all, ["1"])
+    }
+
     func test_aLostAttemptCounts() throws {
         let code = Strict { [ledger] context in
             try await context.step("call", retry: .brief) { (key: String) in

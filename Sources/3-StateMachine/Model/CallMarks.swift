@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralCoreMessages
+import RaftoralProtobuf
 
 /// What the history says of a call besides its name. Stored: the bits must not change.
 package struct CallTraits: OptionSet, Hashable, Sendable {
@@ -56,7 +57,18 @@ extension CallMarks {
     package var isEmpty: Bool { anchor == 0 && traitBits == 0 && keyNumber == 0 && id.isEmpty }
 
     /// All but the id.
-    package var text: String { isEmpty ? "" : "\(anchor)-\(traitBits)-\(keyNumber)" }
+    package var text: String {
+        guard !isEmpty else { return "" }
+        // Each step needs this text, and a string interpolation is slower. The writer prepends.
+        let bytes = FieldWriter.encode { text in
+            text.write(digitsOf: keyNumber)
+            text.write(literal: "-")
+            text.write(digitsOf: UInt64(traitBits))
+            text.write(literal: "-")
+            text.write(digitsOf: UInt64(anchor))
+        }
+        return String(decoding: bytes, as: UTF8.self)
+    }
 }
 
 /// A step without an outcome that the cluster knows: its owner has announced it, it has paused, or it has asked for a slot.

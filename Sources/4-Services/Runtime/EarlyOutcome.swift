@@ -27,7 +27,7 @@ extension RunExecution {
         guard run.format.storesAttempts, let value = plain.value, plain.failure.isEmpty, plain.attempt == 1,
             plain.call?.traits.contains(.runsOnce) == false, plain.searchAttributes.isEmpty, !plain.takesTime,
             earlyOutcome == nil, run.cancelIndex == 0, !run.isPaused, hasNothingElseToDo,
-            case .checkpoint(let stored)? = encoded(.checkpoint(plain)),
+            case .checkpoint(let stored)? = hasCodec ? encoded(.checkpoint(plain)) : .checkpoint(plain),
             !hasStore || values(toUploadOf: .checkpoint(stored)).isEmpty
         else { return nil }
         earlyOutcome = EarlyOutcome(stored)

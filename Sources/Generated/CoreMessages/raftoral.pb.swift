@@ -616,70 +616,165 @@ extension NextRun: ProtobufMessage {
 
 extension Command {
     public struct Checkpoint: Equatable, Sendable {
-        public var run: RunID
-        public var epoch: Epoch
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var run: RunID
+            @usableFromInline var epoch: Epoch
+            @usableFromInline var position: UInt32
+            @usableFromInline var kind: CheckpointKind
+            @usableFromInline var key: String
+            @usableFromInline var value: Optional<Payload>
+            @usableFromInline var failure: String
+            @usableFromInline var attempt: UInt32
+            @usableFromInline var begunCount: UInt32
+            @usableFromInline var exhaustion: Optional<StepExhaustion>
+            @usableFromInline var isFinal: Bool
+            @usableFromInline var undoneKey: String
+            @usableFromInline var call: Optional<CallMarks>
+            @usableFromInline var announcement: UInt32
+            @usableFromInline var searchAttributes: [String: Payload]
+            @usableFromInline var slot: Optional<StepSlot>
+            @usableFromInline var streamSerial: UInt64
+            @usableFromInline var streamBatchCount: UInt32
+            @usableFromInline var failedAttempt: Optional<AttemptFailure>
+            @usableFromInline var nextStep: Optional<NextStep>
+            @usableFromInline var takesTime: Bool
+            init(run: RunID, epoch: Epoch, position: UInt32, kind: CheckpointKind, key: String, value: Payload?, failure: String, attempt: UInt32, begunCount: UInt32, exhaustion: StepExhaustion?, isFinal: Bool, undoneKey: String, call: CallMarks?, announcement: UInt32, searchAttributes: [String: Payload], slot: StepSlot?, streamSerial: UInt64, streamBatchCount: UInt32, failedAttempt: AttemptFailure?, nextStep: NextStep?, takesTime: Bool) {
+                self.run = run
+                self.epoch = epoch
+                self.position = position
+                self.kind = kind
+                self.key = key
+                self.value = value
+                self.failure = failure
+                self.attempt = attempt
+                self.begunCount = begunCount
+                self.exhaustion = exhaustion
+                self.isFinal = isFinal
+                self.undoneKey = undoneKey
+                self.call = call
+                self.announcement = announcement
+                self.searchAttributes = searchAttributes
+                self.slot = slot
+                self.streamSerial = streamSerial
+                self.streamBatchCount = streamBatchCount
+                self.failedAttempt = failedAttempt
+                self.nextStep = nextStep
+                self.takesTime = takesTime
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var run: RunID {
+            _read { yield _fields.run }
+            _modify { _own(); yield &_fields.run }
+        }
+        @inlinable public var epoch: Epoch {
+            _read { yield _fields.epoch }
+            _modify { _own(); yield &_fields.epoch }
+        }
         /// From 0: the place of this checkpoint in the run's history.
-        public var position: UInt32
-        public var kind: CheckpointKind
-        public var key: String
-        public var value: Optional<Payload>
+        @inlinable public var position: UInt32 {
+            _read { yield _fields.position }
+            _modify { _own(); yield &_fields.position }
+        }
+        @inlinable public var kind: CheckpointKind {
+            _read { yield _fields.kind }
+            _modify { _own(); yield &_fields.kind }
+        }
+        @inlinable public var key: String {
+            _read { yield _fields.key }
+            _modify { _own(); yield &_fields.key }
+        }
+        @inlinable public var value: Payload? {
+            _read { yield _fields.value }
+            _modify { _own(); yield &_fields.value }
+        }
         /// Set when the step failed for good; the value is then absent.
-        public var failure: String
+        @inlinable public var failure: String {
+            _read { yield _fields.failure }
+            _modify { _own(); yield &_fields.failure }
+        }
         /// From 1: the attempt that gave the result.
-        public var attempt: UInt32
+        @inlinable public var attempt: UInt32 {
+            _read { yield _fields.attempt }
+            _modify { _own(); yield &_fields.attempt }
+        }
         /// Only with a failure: the positions that the code had reached by then. From protocol level 9 on.
-        public var begunCount: UInt32
+        @inlinable public var begunCount: UInt32 {
+            _read { yield _fields.begunCount }
+            _modify { _own(); yield &_fields.begunCount }
+        }
         /// The failure is that of a step's last attempt, so it may pause. From protocol level 10 on.
-        public var exhaustion: Optional<StepExhaustion>
+        @inlinable public var exhaustion: StepExhaustion? {
+            _read { yield _fields.exhaustion }
+            _modify { _own(); yield &_fields.exhaustion }
+        }
         /// The step has said that a retry would not help. From protocol level 10 on.
-        public var isFinal: Bool
+        @inlinable public var isFinal: Bool {
+            _read { yield _fields.isFinal }
+            _modify { _own(); yield &_fields.isFinal }
+        }
         /// Of a bound compensation: the idempotency key of its step. From protocol level 10 on.
-        public var undoneKey: String
+        @inlinable public var undoneKey: String {
+            _read { yield _fields.undoneKey }
+            _modify { _own(); yield &_fields.undoneKey }
+        }
         /// From protocol level 10 on, like the next field.
-        public var call: Optional<CallMarks>
+        @inlinable public var call: CallMarks? {
+            _read { yield _fields.call }
+            _modify { _own(); yield &_fields.call }
+        }
         /// Not 0: this is no outcome. It announces that `attempt` may begin, and that no later one has begun. The highest one counts.
-        public var announcement: UInt32
+        @inlinable public var announcement: UInt32 {
+            _read { yield _fields.announcement }
+            _modify { _own(); yield &_fields.announcement }
+        }
         /// JSON: a side effect sets these, and null removes one. From protocol level 10 on.
-        public var searchAttributes: [String: Payload]
+        @inlinable public var searchAttributes: [String: Payload] {
+            _read { yield _fields.searchAttributes }
+            _modify { _own(); yield &_fields.searchAttributes }
+        }
         /// This is no outcome: the step asks for a slot, or gives it back. From protocol level 11 on.
-        public var slot: Optional<StepSlot>
+        @inlinable public var slot: StepSlot? {
+            _read { yield _fields.slot }
+            _modify { _own(); yield &_fields.slot }
+        }
         /// What the last attempt of a step has emitted; 0: nothing. From protocol level 11 on.
         /// as in EmittedBatch.
-        public var streamSerial: UInt64
+        @inlinable public var streamSerial: UInt64 {
+            _read { yield _fields.streamSerial }
+            _modify { _own(); yield &_fields.streamSerial }
+        }
         /// Also those that were refused.
-        public var streamBatchCount: UInt32
+        @inlinable public var streamBatchCount: UInt32 {
+            _read { yield _fields.streamBatchCount }
+            _modify { _own(); yield &_fields.streamBatchCount }
+        }
         /// From protocol level 12 on.
         /// only in an announcement: `attempt` has failed, and the step waits for the next one.
-        public var failedAttempt: Optional<AttemptFailure>
+        @inlinable public var failedAttempt: AttemptFailure? {
+            _read { yield _fields.failedAttempt }
+            _modify { _own(); yield &_fields.failedAttempt }
+        }
         /// The step that the code calls when it gets this outcome. The same entry announces its first attempt, unless the run was asked to
         /// cancel, or the position has an outcome already.
-        public var nextStep: Optional<NextStep>
+        @inlinable public var nextStep: NextStep? {
+            _read { yield _fields.nextStep }
+            _modify { _own(); yield &_fields.nextStep }
+        }
         /// The cluster replaces `value` by its time, in milliseconds since 1970.
-        public var takesTime: Bool
+        @inlinable public var takesTime: Bool {
+            _read { yield _fields.takesTime }
+            _modify { _own(); yield &_fields.takesTime }
+        }
 
         public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, kind: CheckpointKind = .step, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 1, begunCount: UInt32 = 0, exhaustion: StepExhaustion? = nil, isFinal: Bool = false, undoneKey: String = "", call: CallMarks? = nil, announcement: UInt32 = 0, searchAttributes: [String: Payload] = [:], slot: StepSlot? = nil, streamSerial: UInt64 = 0, streamBatchCount: UInt32 = 0, failedAttempt: AttemptFailure? = nil, nextStep: NextStep? = nil, takesTime: Bool = false) {
-            self.run = run
-            self.epoch = epoch
-            self.position = position
-            self.kind = kind
-            self.key = key
-            self.value = value
-            self.failure = failure
-            self.attempt = attempt
-            self.begunCount = begunCount
-            self.exhaustion = exhaustion
-            self.isFinal = isFinal
-            self.undoneKey = undoneKey
-            self.call = call
-            self.announcement = announcement
-            self.searchAttributes = searchAttributes
-            self.slot = slot
-            self.streamSerial = streamSerial
-            self.streamBatchCount = streamBatchCount
-            self.failedAttempt = failedAttempt
-            self.nextStep = nextStep
-            self.takesTime = takesTime
+            _fields = Fields(run: run, epoch: epoch, position: position, kind: kind, key: key, value: value, failure: failure, attempt: attempt, begunCount: begunCount, exhaustion: exhaustion, isFinal: isFinal, undoneKey: undoneKey, call: call, announcement: announcement, searchAttributes: searchAttributes, slot: slot, streamSerial: streamSerial, streamBatchCount: streamBatchCount, failedAttempt: failedAttempt, nextStep: nextStep, takesTime: takesTime)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(run: _fields.run, epoch: _fields.epoch, position: _fields.position, kind: _fields.kind, key: _fields.key, value: _fields.value, failure: _fields.failure, attempt: _fields.attempt, begunCount: _fields.begunCount, exhaustion: _fields.exhaustion, isFinal: _fields.isFinal, undoneKey: _fields.undoneKey, call: _fields.call, announcement: _fields.announcement, searchAttributes: _fields.searchAttributes, slot: _fields.slot, streamSerial: _fields.streamSerial, streamBatchCount: _fields.streamBatchCount, failedAttempt: _fields.failedAttempt, nextStep: _fields.nextStep, takesTime: _fields.takesTime) }
+        public static func == (one: Self, other: Self) -> Bool { FieldWriter.encode { one.write(to: &$0) } == FieldWriter.encode { other.write(to: &$0) } }
     }
 }
 

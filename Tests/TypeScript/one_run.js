@@ -10,7 +10,7 @@ const { pack, unpack } = internal("wire/values");
 
 const EXECUTION = { workflowId: "run", runId: "5f0c7a52-93a1-4d0e-8a57-0c2f6f1b7e11" };
 const LIMITS = { historyEvents: 51_200, historyBytes: 50 << 20, payloadBytes: 2 << 20 };
-const ABILITIES = { pausesSteps: true, hasObjects: true, compensatesTimeouts: true, delaysChildren: true };
+const ABILITIES = { pausesSteps: true, hasObjects: true, compensatesTimeouts: true, delaysChildren: true, passesSignals: false };
 const EVENTS_OF_COMMANDS = {
   scheduleActivityTask: "activityTaskScheduled",
   requestCancelActivityTask: "activityTaskCancelRequested",

@@ -39,8 +39,36 @@ test("new code takes an unfit signal although the timer has fired", async () => 
   equal(outcome(run), "wallet");
 });
 
-test("a signal that fits ends the wait", async () => {
+test("a signal that fits and comes in time ends the wait", async () => {
+  const run = new OneRun();
+  await deployed(run, paying("number"));
+  run.signal("paid", "wallet");
+  match(await deployed(run, paying("number")), /--through 6`/);
+  run.signal("paid", 5);
+  run.add("timerFired", { startedEventId: run.openTimers()[0].id });
+  await deployed(run, paying("number"));
+  equal(outcome(run), 5);
+});
+
+test("a signal that follows the timer stays for the next wait", async () => {
   const run = await stuck();
+  const body = async (ctx) => {
+    const first = await paying("number")(ctx);
+    await ctx.step("close", () => {});
+    return [first, await ctx.receive(paid("number"))];
+  };
+  run.signal("paid", 5);
+  match(await deployed(run, body), /--through 6`/);
+  run.signal("raftoral/discard/6/paid");
+  await deployed(run, body);
+  run.complete(run.openSteps()[0]);
+  await deployed(run, body);
+  equal(outcome(run), ["unpaid", 5]);
+});
+
+test("a run of release 0.7 takes a signal that follows the timer", async () => {
+  const run = await stuck();
+  run.all("workflowTaskCompleted")[0].sdkMetadata.langUsedFlags[0] = 3;
   run.signal("paid", 5);
   await deployed(run, paying("number"));
   equal(outcome(run), 5);

@@ -128,6 +128,7 @@ public final class ExecutionMachine {
                 run.successor = nil
                 starts.begin(successor, after: run, &change)
             }
+            run.unread.passStarts(in: self, &change)
         }
         run.keepLimits()
         if restoredIndex > 0 { run.restored.holdAttempts(change) }

@@ -9,6 +9,8 @@ package struct RunMessage {
     package var updateID = ""
     /// Counts the messages of its run.
     package var arrival = 0
+    /// When it entered the history. Only a node knows that of a message that no wait has taken.
+    var arrivalMilliseconds: Int64 = 0
 
     var byteCount: Int { name.utf8.count + value.byteCount + updateID.utf8.count }
 }
@@ -38,6 +40,8 @@ struct RunInbox {
     private(set) var answers: [UInt32: UInt32] = [:]
     /// `RunMessage.arrival`, by the place that has taken the message.
     private(set) var arrivals: [UInt32: Int] = [:]
+    /// `RunMessage.arrivalMilliseconds`, likewise.
+    private(set) var arrivalTimes: [UInt32: Int64] = [:]
     private var arrivalCount = 0
 
     /// The place that gets the message. Nil: nobody waits for it, and it is kept.
@@ -77,6 +81,7 @@ struct RunInbox {
 
     private mutating func didTake(_ message: RunMessage, at position: UInt32) {
         arrivals[position] = message.arrival
+        arrivalTimes[position] = message.arrivalMilliseconds
         if message.kind == .update { openUpdates[position] = message.updateID }
     }
 
@@ -100,12 +105,13 @@ extension RunInbox {
     mutating func restore(_ message: RunMessage) { messages.append(message) }
 
     /// - Parameter arrival: of the message that the record has taken; 0: none.
-    mutating func restore(_ record: HistoryEvent, arrival: Int, updateID: String) {
+    mutating func restore(_ record: HistoryEvent, arrival: Int, at milliseconds: Int64, updateID: String) {
         if record.kind == .answer, let position = record.answeredPosition {
             didAnswer(at: position, by: record.position)
         }
         guard arrival > 0 else { return }
         arrivals[record.position] = arrival
+        arrivalTimes[record.position] = milliseconds
         openUpdates[record.position] = updateID.isEmpty ? nil : updateID
         let index = messages.partitioningIndex { $0.arrival >= arrival }
         if index < messages.count, messages[index].arrival == arrival { messages.remove(at: index) }

@@ -294,7 +294,8 @@ extension WorkflowRun {
         _ name: String, _ value: Payload, updateID: String? = nil, index: LogIndex, timeMilliseconds: Int64
     ) -> UInt32? {
         let message = RunMessage(
-            kind: updateID == nil ? .signal : .update, name: name, value: value, updateID: updateID ?? "")
+            kind: updateID == nil ? .signal : .update, name: name, value: value, updateID: updateID ?? "",
+            arrivalMilliseconds: timeMilliseconds)
         guard let position = inbox.receive(message) else {
             byteCount += message.byteCount
             return nil
@@ -318,6 +319,9 @@ extension WorkflowRun {
 
     /// `RunMessage.arrival` of the message that the wait at this position has got.
     package func arrival(at position: UInt32) -> Int? { inbox.arrivals[position] }
+
+    /// When the message that the wait at this position has got entered the history. 0: this copy of the run does not know.
+    package func arrivalMilliseconds(at position: UInt32) -> Int64 { inbox.arrivalTimes[position] ?? 0 }
 
     package func waits(forUpdate name: String) -> Bool { inbox.firstWait(for: .update, name) != nil }
 

@@ -26,11 +26,12 @@ struct MessageWaits {
     private var unfit: [HistoryEvent] = []
     /// The waits that have such signals. Meanwhile the code gets no timer.
     private var stuckCount = 0
+    /// The positions of those timers, and of the signals for other waits that have followed them.
     private(set) var heldTimers: Set<UInt32> = []
 
     /// Where the cluster may have put a message that no task has received.
     var undeliveredPositions: [UInt32] { open.map(\.position) + Array(abandoned) + unclaimed.map(\.position) }
-    /// What the next run gets.
+    /// What the end of the run leaves unread.
     var unreadPositions: [UInt32] { (undeliveredPositions + unfit.map(\.position)).ordered() }
 
     /// Returns the positions whose messages are to be delivered again. Taken at once, two waits that race could both get one.
@@ -96,12 +97,18 @@ struct MessageWaits {
         return heldTimers.ordered()
     }
 
-    /// True: the record ends a wait by its time, and has to wait itself.
-    mutating func holds(_ record: HistoryEvent) -> Bool {
-        guard stuckCount > 0, record.kind == .timer || record.kind.isMessage && record.value == nil else {
-            return false
-        }
+    /// True: the record ends a wait by its time, or would overtake such a record, and has to wait itself.
+    mutating func holds(_ record: HistoryEvent, in format: RunFormat) -> Bool {
+        guard stuckCount > 0 else { return false }
+        let isTimer = record.kind == .timer || record.kind.isMessage && record.value == nil
+        guard isTimer || format.holdsLateSignals && overtakesTimers(record) else { return false }
         heldTimers.insert(record.position)
         return true
+    }
+
+    /// A stuck wait judges the signals of its own name itself, because one that has come in time ends it.
+    private func overtakesTimers(_ record: HistoryEvent) -> Bool {
+        !heldTimers.isEmpty && record.kind == .signal && !record.key.hasPrefix(SDKName.discardPrefix)
+            && unfitSignals(record.key).isEmpty
     }
 }

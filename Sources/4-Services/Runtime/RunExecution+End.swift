@@ -43,6 +43,21 @@ extension RunExecution {
         cancelTasks()
     }
 
+    /// Logs the signals that the code has not received. Returns the waits that may have some, which the cluster cannot tell.
+    func reportUnreadSignals() -> [UInt32] {
+        let positions = messageWaits.unreadPositions
+        let names = run.unreadMessages(at: positions).filter { $0.kind == .signal }.map(\.name)
+            .filter { !$0.hasPrefix(SDKName.reservedPrefix) }
+        guard !names.isEmpty else { return positions }
+        runtime.scheduler.logger(
+            .warning, "a run ends with unread signals: only those of a start that reuses its id can begin the next run",
+            [
+                "workflow": run.workflowID, "count": "\(names.count)",
+                "signals": runtime.bounded(Set(names).ordered().joined(separator: ", ")),
+            ])
+        return positions
+    }
+
     /// False when the execution is over already, or stalls because the history continues.
     private func mayEnd() -> Bool {
         if isRunning, let missed = calls.missedCall(whileCode: "ends before it") { stall(missed) }

@@ -369,7 +369,7 @@ final class RunExecution {
                 _ = deliveries.insert(next)
                 return false
             }
-            guard !messageWaits.holds(record),
+            guard !messageWaits.holds(record, in: run.format),
                 let receiver = record.kind.isMessage ? messageWaits.receiver(of: record) : record.position,
                 case .record(let continuation, _) = waits[WaitID(receiver)]
             else { continue }
@@ -491,6 +491,7 @@ final class RunExecution {
             end.state = objects.newState
             end.clearsState = objects.newState == nil && objects.clearedState != nil
         }
+        if next == nil { end.unreadPositions = reportUnreadSignals() }
         guard let command = encoded(.end(end)) else { return }
         state = .concluding
         endSpan(outcome: next == nil ? status.description : "continued", failure: status == .failed ? failure : nil)

@@ -71,6 +71,38 @@ Raftoral__Engine__StartExecution *
      protobuf_c_message_unpack (&raftoral__engine__start_execution__descriptor,
                                 allocator, len, data);
 }
+void   raftoral__engine__stored_start__init
+                     (Raftoral__Engine__StoredStart         *message)
+{
+  static const Raftoral__Engine__StoredStart init_value = RAFTORAL__ENGINE__STORED_START__INIT;
+  *message = init_value;
+}
+Raftoral__Engine__StoredStart *
+       raftoral__engine__stored_start__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__StoredStart *)
+     protobuf_c_message_unpack (&raftoral__engine__stored_start__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__unread_signals__init
+                     (Raftoral__Engine__UnreadSignals         *message)
+{
+  static const Raftoral__Engine__UnreadSignals init_value = RAFTORAL__ENGINE__UNREAD_SIGNALS__INIT;
+  *message = init_value;
+}
+Raftoral__Engine__UnreadSignals *
+       raftoral__engine__unread_signals__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__UnreadSignals *)
+     protobuf_c_message_unpack (&raftoral__engine__unread_signals__descriptor,
+                                allocator, len, data);
+}
 void   raftoral__engine__adopt_functions__init
                      (Raftoral__Engine__AdoptFunctions         *message)
 {
@@ -4349,6 +4381,160 @@ const ProtobufCMessageDescriptor raftoral__engine__start_execution__descriptor =
   raftoral__engine__start_execution__field_indices_by_name,
   4,  raftoral__engine__start_execution__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__start_execution__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__stored_start__field_descriptors[3] =
+{
+  {
+    "request",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StoredStart, request),
+    &temporal__api__workflowservice__v1__start_workflow_execution_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "function",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StoredStart, function),
+    &raftoral__engine__function_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "generation",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StoredStart, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__stored_start__field_indices_by_name[] = {
+  1,   /* field[1] = function */
+  2,   /* field[2] = generation */
+  0,   /* field[0] = request */
+};
+static const ProtobufCIntRange raftoral__engine__stored_start__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__stored_start__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.StoredStart",
+  "StoredStart",
+  "Raftoral__Engine__StoredStart",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__StoredStart),
+  3,
+  raftoral__engine__stored_start__field_descriptors,
+  raftoral__engine__stored_start__field_indices_by_name,
+  1,  raftoral__engine__stored_start__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__stored_start__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__unread_signals__field_descriptors[5] =
+{
+  {
+    "event_ids",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__UnreadSignals, n_event_ids),
+    offsetof(Raftoral__Engine__UnreadSignals, event_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "passed_event_ids",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__UnreadSignals, n_passed_event_ids),
+    offsetof(Raftoral__Engine__UnreadSignals, passed_event_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "generation",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UnreadSignals, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "carried_event_count",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UnreadSignals, carried_event_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "carried_byte_count",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UnreadSignals, carried_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__unread_signals__field_indices_by_name[] = {
+  4,   /* field[4] = carried_byte_count */
+  3,   /* field[3] = carried_event_count */
+  0,   /* field[0] = event_ids */
+  2,   /* field[2] = generation */
+  1,   /* field[1] = passed_event_ids */
+};
+static const ProtobufCIntRange raftoral__engine__unread_signals__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__unread_signals__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.UnreadSignals",
+  "UnreadSignals",
+  "Raftoral__Engine__UnreadSignals",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__UnreadSignals),
+  5,
+  raftoral__engine__unread_signals__field_descriptors,
+  raftoral__engine__unread_signals__field_indices_by_name,
+  1,  raftoral__engine__unread_signals__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__unread_signals__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__adopt_functions__field_descriptors[2] =
@@ -13756,7 +13942,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[92] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[93] =
 {
   {
     "run_id",
@@ -14862,6 +15048,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "unread_signals",
+    1220,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, unread_signals),
+    &raftoral__engine__unread_signals__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -14952,12 +15150,13 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   46,   /* field[46] = transition_count */
   45,   /* field[45] = trouble */
   72,   /* field[72] = turns */
+  92,   /* field[92] = unread_signals */
   24,   /* field[24] = updates */
   51,   /* field[51] = versioning */
   79,   /* field[79] = wait_marker_event_id */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[28 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[29 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -14987,7 +15186,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 780, 89 },
   { 830, 90 },
   { 1210, 91 },
-  { 0, 92 }
+  { 1220, 92 },
+  { 0, 93 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -14997,10 +15197,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  92,
+  93,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  28,  raftoral__engine__execution_state__number_ranges,
+  29,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -896,7 +896,7 @@ const ProtobufCMessageDescriptor raftoral__run_head__descriptor =
   (ProtobufCMessageInit) raftoral__run_head__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__mirrored_record__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raftoral__mirrored_record__field_descriptors[20] =
 {
   {
     "position",
@@ -1126,9 +1126,22 @@ static const ProtobufCFieldDescriptor raftoral__mirrored_record__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "arrival_milliseconds",
+    1220,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MirroredRecord, arrival_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__mirrored_record__field_indices_by_name[] = {
   17,   /* field[17] = arrival */
+  19,   /* field[19] = arrival_milliseconds */
   5,   /* field[5] = attempt */
   11,   /* field[11] = begun_count */
   16,   /* field[16] = begun_milliseconds */
@@ -1148,10 +1161,11 @@ static const unsigned raftoral__mirrored_record__field_indices_by_name[] = {
   18,   /* field[18] = update_id */
   3,   /* field[3] = value */
 };
-static const ProtobufCIntRange raftoral__mirrored_record__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__mirrored_record__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 19 }
+  { 1220, 19 },
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor raftoral__mirrored_record__descriptor =
 {
@@ -1161,10 +1175,10 @@ const ProtobufCMessageDescriptor raftoral__mirrored_record__descriptor =
   "Raftoral__MirroredRecord",
   "raftoral",
   sizeof(Raftoral__MirroredRecord),
-  19,
+  20,
   raftoral__mirrored_record__field_descriptors,
   raftoral__mirrored_record__field_indices_by_name,
-  1,  raftoral__mirrored_record__number_ranges,
+  2,  raftoral__mirrored_record__number_ranges,
   (ProtobufCMessageInit) raftoral__mirrored_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

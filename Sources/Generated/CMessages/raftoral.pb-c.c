@@ -7501,7 +7501,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor =
   (ProtobufCMessageInit) raftoral__workflow_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_end__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__workflow_end__field_descriptors[11] =
 {
   {
     "workflow_id",
@@ -7623,6 +7623,18 @@ static const ProtobufCFieldDescriptor raftoral__workflow_end__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "unread_positions",
+    1220,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Raftoral__WorkflowEnd, n_unread_positions),
+    offsetof(Raftoral__WorkflowEnd, unread_positions),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_end__field_indices_by_name[] = {
   9,   /* field[9] = clears_state */
@@ -7634,14 +7646,16 @@ static const unsigned raftoral__workflow_end__field_indices_by_name[] = {
   1,   /* field[1] = run_id */
   8,   /* field[8] = state */
   3,   /* field[3] = status */
+  10,   /* field[10] = unread_positions */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__workflow_end__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__workflow_end__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 540, 7 },
   { 830, 8 },
-  { 0, 10 }
+  { 1220, 10 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor =
 {
@@ -7651,10 +7665,10 @@ const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor =
   "Raftoral__WorkflowEnd",
   "raftoral",
   sizeof(Raftoral__WorkflowEnd),
-  10,
+  11,
   raftoral__workflow_end__field_descriptors,
   raftoral__workflow_end__field_indices_by_name,
-  3,  raftoral__workflow_end__number_ranges,
+  4,  raftoral__workflow_end__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_end__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -12922,7 +12936,7 @@ const ProtobufCMessageDescriptor raftoral__get_worker_limits_request__descriptor
   (ProtobufCMessageInit) raftoral__get_worker_limits_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__field_descriptors[13] =
 {
   {
     "history_events",
@@ -13068,6 +13082,18 @@ static const ProtobufCFieldDescriptor raftoral__get_worker_limits_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "passes_signals",
+    1220,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetWorkerLimitsResponse, passes_signals),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_worker_limits_response__field_indices_by_name[] = {
   7,   /* field[7] = compensates_timeouts */
@@ -13078,16 +13104,18 @@ static const unsigned raftoral__get_worker_limits_response__field_indices_by_nam
   1,   /* field[1] = history_bytes */
   0,   /* field[0] = history_events */
   10,   /* field[10] = paces_stalls */
+  12,   /* field[12] = passes_signals */
   4,   /* field[4] = pauses_steps */
   2,   /* field[2] = payload_bytes */
   3,   /* field[3] = takes_streams */
   11,   /* field[11] = takes_worker_waits */
 };
-static const ProtobufCIntRange raftoral__get_worker_limits_response__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__get_worker_limits_response__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 30, 10 },
-  { 0, 12 }
+  { 1220, 12 },
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__get_worker_limits_response__descriptor =
 {
@@ -13097,10 +13125,10 @@ const ProtobufCMessageDescriptor raftoral__get_worker_limits_response__descripto
   "Raftoral__GetWorkerLimitsResponse",
   "raftoral",
   sizeof(Raftoral__GetWorkerLimitsResponse),
-  12,
+  13,
   raftoral__get_worker_limits_response__field_descriptors,
   raftoral__get_worker_limits_response__field_indices_by_name,
-  2,  raftoral__get_worker_limits_response__number_ranges,
+  3,  raftoral__get_worker_limits_response__number_ranges,
   (ProtobufCMessageInit) raftoral__get_worker_limits_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

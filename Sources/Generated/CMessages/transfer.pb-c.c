@@ -684,7 +684,7 @@ const ProtobufCMessageDescriptor raftoral__transferred_run__descriptor =
   (ProtobufCMessageInit) raftoral__transferred_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__unrecorded_state__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raftoral__unrecorded_state__field_descriptors[15] =
 {
   {
     "held_milliseconds",
@@ -854,6 +854,18 @@ static const ProtobufCFieldDescriptor raftoral__unrecorded_state__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "unread_signals",
+    1220,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UnrecordedState, unread_signals),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__unrecorded_state__field_indices_by_name[] = {
   13,   /* field[13] = abandoned_steps */
@@ -869,13 +881,15 @@ static const unsigned raftoral__unrecorded_state__field_indices_by_name[] = {
   8,   /* field[8] = plain_failures_event_id */
   4,   /* field[4] = reset_request_id */
   1,   /* field[1] = signal_ids */
+  14,   /* field[14] = unread_signals */
   2,   /* field[2] = updates */
 };
-static const ProtobufCIntRange raftoral__unrecorded_state__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__unrecorded_state__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 15, 13 },
-  { 0, 14 }
+  { 1220, 14 },
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raftoral__unrecorded_state__descriptor =
 {
@@ -885,10 +899,10 @@ const ProtobufCMessageDescriptor raftoral__unrecorded_state__descriptor =
   "Raftoral__UnrecordedState",
   "raftoral",
   sizeof(Raftoral__UnrecordedState),
-  14,
+  15,
   raftoral__unrecorded_state__field_descriptors,
   raftoral__unrecorded_state__field_indices_by_name,
-  2,  raftoral__unrecorded_state__number_ranges,
+  3,  raftoral__unrecorded_state__number_ranges,
   (ProtobufCMessageInit) raftoral__unrecorded_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -393,8 +393,10 @@ public struct MirroredRecord: WireMessage {
     public var arrival: Int64
     /// Of the update that this wait has taken, until it is answered.
     public var updateID: String
+    /// When the message that this wait has taken entered the history; 0: not known.
+    public var arrivalMilliseconds: Int64
 
-    public init(position: UInt32 = 0, kind: UInt32 = 0, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 0, epoch: Epoch = 0, index: LogIndex = 0, timeMilliseconds: Int64 = 0, fireAtMilliseconds: Int64 = 0, isPending: Bool = false, begunCount: UInt32 = 0, hasUsedUpAttempts: Bool = false, isFinal: Bool = false, undoneKey: String = "", call: CallMarks? = nil, begunMilliseconds: [Int64] = [], arrival: Int64 = 0, updateID: String = "") {
+    public init(position: UInt32 = 0, kind: UInt32 = 0, key: String = "", value: Payload? = nil, failure: String = "", attempt: UInt32 = 0, epoch: Epoch = 0, index: LogIndex = 0, timeMilliseconds: Int64 = 0, fireAtMilliseconds: Int64 = 0, isPending: Bool = false, begunCount: UInt32 = 0, hasUsedUpAttempts: Bool = false, isFinal: Bool = false, undoneKey: String = "", call: CallMarks? = nil, begunMilliseconds: [Int64] = [], arrival: Int64 = 0, updateID: String = "", arrivalMilliseconds: Int64 = 0) {
         self.position = position
         self.kind = kind
         self.key = key
@@ -414,6 +416,7 @@ public struct MirroredRecord: WireMessage {
         self.begunMilliseconds = begunMilliseconds
         self.arrival = arrival
         self.updateID = updateID
+        self.arrivalMilliseconds = arrivalMilliseconds
     }
 }
 
@@ -450,11 +453,13 @@ extension MirroredRecord: ProtobufMessage {
             call: try FieldReader.message(raw.pointee.call),
             begunMilliseconds: FieldReader.numbers(raw.pointee.n_begun_milliseconds, raw.pointee.begun_milliseconds),
             arrival: raw.pointee.arrival,
-            updateID: try FieldReader.text(raw.pointee.update_id, "raftoral.MirroredRecord.update_id"))
+            updateID: try FieldReader.text(raw.pointee.update_id, "raftoral.MirroredRecord.update_id"),
+            arrivalMilliseconds: raw.pointee.arrival_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.arrivalMilliseconds != 0 { writer.varint(1220, UInt64(truncatingIfNeeded: self.arrivalMilliseconds)) }
         if !self.updateID.isEmpty { writer.text(19, self.updateID) }
         if self.arrival != 0 { writer.varint(18, UInt64(truncatingIfNeeded: self.arrival)) }
         if !self.begunMilliseconds.isEmpty { let mark = writer.count; for element in self.begunMilliseconds.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(17, since: mark) }

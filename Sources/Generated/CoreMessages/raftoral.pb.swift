@@ -448,8 +448,10 @@ extension Command {
         /// With COMPLETED, for the call of an object. With neither, the state stays. From protocol level 11 on.
         public var state: Optional<Payload>
         public var clearsState: Bool
+        /// Without `next`: as in `NextRun`. From protocol level 12 on.
+        public var unreadPositions: [UInt32]
 
-        public init(run: RunID, epoch: Epoch = 0, status: WorkflowStatus, result: Payload? = nil, failure: String = "", next: NextRun? = nil, isFinal: Bool = false, state: Payload? = nil, clearsState: Bool = false) {
+        public init(run: RunID, epoch: Epoch = 0, status: WorkflowStatus, result: Payload? = nil, failure: String = "", next: NextRun? = nil, isFinal: Bool = false, state: Payload? = nil, clearsState: Bool = false, unreadPositions: [UInt32] = []) {
             self.run = run
             self.epoch = epoch
             self.status = status
@@ -459,6 +461,7 @@ extension Command {
             self.isFinal = isFinal
             self.state = state
             self.clearsState = clearsState
+            self.unreadPositions = unreadPositions
         }
     }
 }
@@ -477,11 +480,13 @@ extension Command.End: ProtobufMapped {
             next: try FieldReader.message(raw.pointee.next),
             isFinal: raw.pointee.is_final != 0,
             state: try FieldReader.message(raw.pointee.state),
-            clearsState: raw.pointee.clears_state != 0)
+            clearsState: raw.pointee.clears_state != 0,
+            unreadPositions: FieldReader.numbers(raw.pointee.n_unread_positions, raw.pointee.unread_positions))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.unreadPositions.isEmpty { let mark = writer.count; for element in self.unreadPositions.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(1220, since: mark) }
         if self.clearsState { writer.varint(831, self.clearsState ? 1 : 0) }
         if let value = self.state { do { let mark = writer.count; value.write(to: &writer); writer.header(830, since: mark) } }
         if self.isFinal { writer.varint(540, self.isFinal ? 1 : 0) }
@@ -2863,10 +2868,12 @@ public struct GetWorkerLimitsResponse: WireMessage {
     public var findsMistakes: Bool
     /// The server decides when a failed workflow task is tried again, so a worker reports every failure.
     public var pacesStalls: Bool
+    /// The server passes on the unread signals that the marker `raftoral/end` names.
+    public var passesSignals: Bool
     /// A heartbeat can say what the worker itself waits for: docs/internals/formats.md.
     public var takesWorkerWaits: Bool
 
-    public init(historyEvents: Int64 = 0, historyBytes: Int64 = 0, payloadBytes: Int64 = 0, takesStreams: Bool = false, pausesSteps: Bool = false, finishesSteps: Bool = false, hasObjects: Bool = false, compensatesTimeouts: Bool = false, delaysChildren: Bool = false, findsMistakes: Bool = false, pacesStalls: Bool = false, takesWorkerWaits: Bool = false) {
+    public init(historyEvents: Int64 = 0, historyBytes: Int64 = 0, payloadBytes: Int64 = 0, takesStreams: Bool = false, pausesSteps: Bool = false, finishesSteps: Bool = false, hasObjects: Bool = false, compensatesTimeouts: Bool = false, delaysChildren: Bool = false, findsMistakes: Bool = false, pacesStalls: Bool = false, passesSignals: Bool = false, takesWorkerWaits: Bool = false) {
         self.historyEvents = historyEvents
         self.historyBytes = historyBytes
         self.payloadBytes = payloadBytes
@@ -2878,6 +2885,7 @@ public struct GetWorkerLimitsResponse: WireMessage {
         self.delaysChildren = delaysChildren
         self.findsMistakes = findsMistakes
         self.pacesStalls = pacesStalls
+        self.passesSignals = passesSignals
         self.takesWorkerWaits = takesWorkerWaits
     }
 }
@@ -2908,11 +2916,13 @@ extension GetWorkerLimitsResponse: ProtobufMessage {
             delaysChildren: raw.pointee.delays_children != 0,
             findsMistakes: raw.pointee.finds_mistakes != 0,
             pacesStalls: raw.pointee.paces_stalls != 0,
+            passesSignals: raw.pointee.passes_signals != 0,
             takesWorkerWaits: raw.pointee.takes_worker_waits != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.passesSignals { writer.varint(1220, self.passesSignals ? 1 : 0) }
         if self.takesWorkerWaits { writer.varint(31, self.takesWorkerWaits ? 1 : 0) }
         if self.pacesStalls { writer.varint(30, self.pacesStalls ? 1 : 0) }
         if self.findsMistakes { writer.varint(10, self.findsMistakes ? 1 : 0) }

@@ -56,6 +56,8 @@ package enum AllEngineMessages {
         ExecutionCommand.self,
         TaskToken.self,
         TaskOffer.self,
+        StoredStart.self,
+        UnreadSignals.self,
         FormerRun.self,
         MachineState.self,
         Rewind.self,

@@ -1000,6 +1000,131 @@ extension ExecutionCommand.Start: ProtobufMapped {
     }
 }
 
+/// A start with a signal that has found its workflow running. The event of the signal has it in the header `raftoral-start`.
+public struct StoredStart: ComparedByEncoding {
+    /// Without its header, which is that of the signal.
+    public var request: Optional<Temporal.StartWorkflowExecutionRequest>
+    public var function: Optional<FunctionState>
+    /// That of `UnreadSignals` when the start arrived.
+    public var generation: UInt64
+
+    public init(request: Temporal.StartWorkflowExecutionRequest? = nil, function: FunctionState? = nil, generation: UInt64 = 0) {
+        self.request = request
+        self.function = function
+        self.generation = generation
+    }
+}
+
+extension StoredStart: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__StoredStart
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__stored_start__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.StoredStart" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__stored_start__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            request: try FieldReader.message(raw.pointee.request),
+            function: try FieldReader.message(raw.pointee.function),
+            generation: raw.pointee.generation)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.generation != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.generation)) }
+        if let value = self.function { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.request { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+public struct UnreadSignals: ComparedByEncoding {
+    @usableFromInline final class Fields: @unchecked Sendable {
+        @usableFromInline var eventIDs: [Int64]
+        @usableFromInline var passedEventIDs: [Int64]
+        @usableFromInline var generation: UInt64
+        @usableFromInline var carriedEventCount: Int64
+        @usableFromInline var carriedByteCount: Int64
+        init(eventIDs: [Int64], passedEventIDs: [Int64], generation: UInt64, carriedEventCount: Int64, carriedByteCount: Int64) {
+            self.eventIDs = eventIDs
+            self.passedEventIDs = passedEventIDs
+            self.generation = generation
+            self.carriedEventCount = carriedEventCount
+            self.carriedByteCount = carriedByteCount
+        }
+    }
+
+    @usableFromInline var _fields: Fields
+    /// Of an ended run: the signals that its code has not received, and that no other run has got.
+    @inlinable public var eventIDs: [Int64] {
+        _read { yield _fields.eventIDs }
+        _modify { _own(); yield &_fields.eventIDs }
+    }
+    /// Likewise: those that the next run has got.
+    @inlinable public var passedEventIDs: [Int64] {
+        _read { yield _fields.passedEventIDs }
+        _modify { _own(); yield &_fields.passedEventIDs }
+    }
+    /// How often a completed run of the workflow id has passed stored starts on.
+    @inlinable public var generation: UInt64 {
+        _read { yield _fields.generation }
+        _modify { _own(); yield &_fields.generation }
+    }
+    /// The signals that continue-as-new has carried into this run.
+    @inlinable public var carriedEventCount: Int64 {
+        _read { yield _fields.carriedEventCount }
+        _modify { _own(); yield &_fields.carriedEventCount }
+    }
+    @inlinable public var carriedByteCount: Int64 {
+        _read { yield _fields.carriedByteCount }
+        _modify { _own(); yield &_fields.carriedByteCount }
+    }
+
+    public init(eventIDs: [Int64] = [], passedEventIDs: [Int64] = [], generation: UInt64 = 0, carriedEventCount: Int64 = 0, carriedByteCount: Int64 = 0) {
+        _fields = Fields(eventIDs: eventIDs, passedEventIDs: passedEventIDs, generation: generation, carriedEventCount: carriedEventCount, carriedByteCount: carriedByteCount)
+    }
+
+    @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(eventIDs: _fields.eventIDs, passedEventIDs: _fields.passedEventIDs, generation: _fields.generation, carriedEventCount: _fields.carriedEventCount, carriedByteCount: _fields.carriedByteCount) }
+}
+
+extension UnreadSignals: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__UnreadSignals
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__unread_signals__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.UnreadSignals" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__unread_signals__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            eventIDs: FieldReader.numbers(raw.pointee.n_event_ids, raw.pointee.event_ids),
+            passedEventIDs: FieldReader.numbers(raw.pointee.n_passed_event_ids, raw.pointee.passed_event_ids),
+            generation: raw.pointee.generation,
+            carriedEventCount: raw.pointee.carried_event_count,
+            carriedByteCount: raw.pointee.carried_byte_count)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.carriedByteCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.carriedByteCount)) }
+        if self.carriedEventCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.carriedEventCount)) }
+        if self.generation != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.generation)) }
+        if !self.passedEventIDs.isEmpty { let mark = writer.count; for element in self.passedEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(2, since: mark) }
+        if !self.eventIDs.isEmpty { let mark = writer.count; for element in self.eventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(1, since: mark) }
+    }
+}
+
 extension ExecutionCommand {
     /// From the first of these entries on, runs of functions inside nodes are kept like all others. Each brings a few of those that
     /// began before.
@@ -6309,6 +6434,8 @@ public struct ExecutionState: ComparedByEncoding {
     public var isOfRestored: Bool
     /// Likewise: the names of steps that may have acted, and got no outcome.
     public var abandonedSteps: [String]
+    /// From protocol level 12 on.
+    public var unreadSignals: Optional<UnreadSignals>
     /// The last completions from other groups that its chain has taken.
     public var takenDeliveries: [Int64]
     /// From protocol level 12 on: the runs that have joined it as their child.
@@ -6336,7 +6463,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, failureVerdict: FailureVerdict = .unspecified, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, decidedStep: DecidedStep? = nil, objectCall: ObjectCall? = nil, madeCalls: MadeCalls? = nil, passedTimeout: RunTimeout? = nil, hasOnlyWaited: Bool = false, isTakenBySdk: Bool = false, chosenIDs: ChosenIDs? = nil, isOfRestored: Bool = false, abandonedSteps: [String] = [], takenDeliveries: [Int64] = [], joiners: [ParentExecution] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], remoteOutbox: [RemoteMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], answerFingerprints: [Int64] = [], dismissal: String = "", isCancelledAfterEnd: Bool = false, failureVerdict: FailureVerdict = .unspecified, swiftPauses: [SwiftPause] = [], openSwiftSteps: [OpenSwiftStep] = [], sdkFormat: UInt32 = 0, waitMarkerEventID: Int64 = 0, decidedStep: DecidedStep? = nil, objectCall: ObjectCall? = nil, madeCalls: MadeCalls? = nil, passedTimeout: RunTimeout? = nil, hasOnlyWaited: Bool = false, isTakenBySdk: Bool = false, chosenIDs: ChosenIDs? = nil, isOfRestored: Bool = false, abandonedSteps: [String] = [], unreadSignals: UnreadSignals? = nil, takenDeliveries: [Int64] = [], joiners: [ParentExecution] = [], standalone: Standalone? = nil, failedActivities: [FailedActivity] = [], failedActivitiesEventID: Int64 = 0, origins: [Origin] = [], holdsRepairedActivities: Bool = false, awaitsFamilyMilliseconds: Int64 = 0, lateOperations: [LateOperation] = [], earlierUpdates: [EarlierUpdate] = [], turns: MessageTurns? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -6414,6 +6541,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.chosenIDs = chosenIDs
         self.isOfRestored = isOfRestored
         self.abandonedSteps = abandonedSteps
+        self.unreadSignals = unreadSignals
         self.takenDeliveries = takenDeliveries
         self.joiners = joiners
         self.standalone = standalone
@@ -6542,6 +6670,7 @@ extension ExecutionState: ProtobufMessage {
             chosenIDs: try FieldReader.message(raw.pointee.chosen_ids),
             isOfRestored: raw.pointee.is_of_restored != 0,
             abandonedSteps: try FieldReader.list(raw.pointee.n_abandoned_steps, raw.pointee.abandoned_steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.ExecutionState.abandoned_steps") },
+            unreadSignals: try FieldReader.message(raw.pointee.unread_signals),
             takenDeliveries: FieldReader.numbers(raw.pointee.n_taken_deliveries, raw.pointee.taken_deliveries),
             joiners: try FieldReader.list(raw.pointee.n_joiners, raw.pointee.joiners) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.joiners") },
             standalone: try Standalone.load(raw),
@@ -6559,6 +6688,7 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.unreadSignals { do { let mark = writer.count; value.write(to: &writer); writer.header(1220, since: mark) } }
         for element in self.joiners.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1210, since: mark) } }
         if self.failureVerdict.rawValue != 0 { writer.varint(830, UInt64(truncatingIfNeeded: self.failureVerdict.rawValue)) }
         if self.isOfRestored { writer.varint(780, self.isOfRestored ? 1 : 0) }

@@ -321,8 +321,10 @@ public struct UnrecordedState: WireMessage {
     public var chosenIDs: [UInt8]
     /// Their names, until an operator dismisses them.
     public var abandonedSteps: [String]
+    /// What its end has left unread, and what the ends of earlier runs have passed on.
+    public var unreadSignals: [UInt8]
 
-    public init(heldMilliseconds: Int64 = 0, signalIDs: [String] = [], updates: [RecentUpdate] = [], earlierUpdates: [RecentUpdate] = [], resetRequestID: String = "", origins: [StepOrigin] = [], awaitsFamilyMilliseconds: Int64 = 0, holdsRepairedActivities: Bool = false, plainFailuresEventID: Int64 = 0, dismissal: String = "", isCancelledAfterEnd: Bool = false, activities: [ActivityMarks] = [], chosenIDs: [UInt8] = [], abandonedSteps: [String] = []) {
+    public init(heldMilliseconds: Int64 = 0, signalIDs: [String] = [], updates: [RecentUpdate] = [], earlierUpdates: [RecentUpdate] = [], resetRequestID: String = "", origins: [StepOrigin] = [], awaitsFamilyMilliseconds: Int64 = 0, holdsRepairedActivities: Bool = false, plainFailuresEventID: Int64 = 0, dismissal: String = "", isCancelledAfterEnd: Bool = false, activities: [ActivityMarks] = [], chosenIDs: [UInt8] = [], abandonedSteps: [String] = [], unreadSignals: [UInt8] = []) {
         self.heldMilliseconds = heldMilliseconds
         self.signalIDs = signalIDs
         self.updates = updates
@@ -337,6 +339,7 @@ public struct UnrecordedState: WireMessage {
         self.activities = activities
         self.chosenIDs = chosenIDs
         self.abandonedSteps = abandonedSteps
+        self.unreadSignals = unreadSignals
     }
 }
 
@@ -368,11 +371,13 @@ extension UnrecordedState: ProtobufMessage {
             isCancelledAfterEnd: raw.pointee.is_cancelled_after_end != 0,
             activities: try FieldReader.list(raw.pointee.n_activities, raw.pointee.activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.UnrecordedState.activities") },
             chosenIDs: FieldReader.bytes(raw.pointee.chosen_ids),
-            abandonedSteps: try FieldReader.list(raw.pointee.n_abandoned_steps, raw.pointee.abandoned_steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.UnrecordedState.abandoned_steps") })
+            abandonedSteps: try FieldReader.list(raw.pointee.n_abandoned_steps, raw.pointee.abandoned_steps) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.UnrecordedState.abandoned_steps") },
+            unreadSignals: FieldReader.bytes(raw.pointee.unread_signals))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.unreadSignals.isEmpty { writer.bytes(1220, self.unreadSignals) }
         for element in self.abandonedSteps.reversed() { writer.text(15, element) }
         if !self.chosenIDs.isEmpty { writer.bytes(13, self.chosenIDs) }
         for element in self.activities.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(12, since: mark) } }

@@ -1,7 +1,6 @@
 """The rules that a runtime is known to break, each with the issue that fixes it. A stored case must show each of them."""
 
 _EVERYWHERE = {
-    "no_signal_vanishes": 129,
     "attempts_do_not_overlap": 130,
 }
 _SDKS = _EVERYWHERE | {"abandoned_wait_takes_no_signal": 129}

@@ -43,7 +43,8 @@ class Decider:
         self.function, self.channel = app._function, self
         self.variables = contextvars.copy_context()
         self.sender = self.version = self.sticky_queue = {}
-        limits = SimpleNamespace(pauses_steps=True, compensates_timeouts=True, delays_children=True, history_events=50_000, history_bytes=50 << 20)
+        abilities = dict.fromkeys(("pauses_steps", "compensates_timeouts", "delays_children", "passes_signals"), True)
+        limits = SimpleNamespace(**abilities, history_events=50_000, history_bytes=50 << 20)
         self.client = SimpleNamespace(settings=SimpleNamespace(codec=None, store=None, is_tracing=False), limits=limits)
         self.steps = SimpleNamespace(reserve=ignore, release=ignore, withdraw=ignore, reserved_count=0)
         self.loop = SimpleNamespace(time=lambda: 0)

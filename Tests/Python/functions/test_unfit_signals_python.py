@@ -10,7 +10,7 @@ import raftoral.testing
 from raftoral._replay.signals import Signals
 from raftoral._values.rules import FORMAT_2_STRICT
 
-from functions.memory_history import Decider, History, decide, payloads
+from functions.memory_history import Decider, History, decide, flags, payloads
 
 
 def paying(hint):
@@ -44,12 +44,45 @@ def test_new_code_takes_the_signal_although_the_timer_has_fired(stuck):
     assert decide(stuck, paying(str)) is None and outcome(stuck) == "wallet"
 
 
-def test_a_signal_that_fits_ends_the_wait_in_every_replay(stuck, tmp_path):
-    stuck.signal("paid", 5)
-    assert decide(stuck, paying(int)) is None and outcome(stuck) == 5
+def test_a_signal_that_fits_and_comes_in_time_ends_the_wait_in_every_replay(tmp_path):
+    history = History("work", "runs")
+    assert decide(history, paying(int)) is None
+    history.signal("paid", "wallet")
+    assert decide(history, paying(int))
+    history.signal("paid", 5)
+    history.fire()
+    assert decide(history, paying(int)) is None and outcome(history) == 5
     app = raftoral.App("runs")
     app.function(paying(int | str), name="work")
-    assert raftoral.testing.replay(app, stuck.export(tmp_path / "runs")) == 1
+    assert raftoral.testing.replay(app, history.export(tmp_path / "runs")) == 1
+
+
+@pytest.mark.parametrize("has_own_timeout", [True, False])
+def test_a_signal_that_follows_the_timer_stays_for_the_next_wait(has_own_timeout):
+    async def work(ctx):
+        try:
+            bid = await (ctx.receive("bid", int, timeout=60) if has_own_timeout else asyncio.wait_for(ctx.receive("bid", int), 60))
+        except (raftoral.TimedOut, TimeoutError):
+            bid = "none"
+        await ctx.step(int)
+        return [bid, await ctx.receive("bid", int)]
+
+    history = History("work", "runs")
+    assert decide(history, work) is None
+    history.signal("bid", "wallet")
+    history.fire()
+    history.signal("bid", 5)
+    assert "bid --through 6`" in str(decide(history, work))
+    history.signal("raftoral/discard/6/bid", None)
+    assert decide(history, work) is None
+    history.complete("int#1", payloads(0))
+    assert decide(history, work) is None and outcome(history) == ["none", 5]
+
+
+def test_a_run_of_release_0_7_takes_a_signal_that_follows_the_timer(stuck):
+    flags(stuck)[0] = 3
+    stuck.signal("paid", 5)
+    assert decide(stuck, paying(int)) is None and outcome(stuck) == 5
 
 
 def test_the_timer_follows_the_discarding_of_exactly_these_signals(stuck):

@@ -19,7 +19,7 @@ FATES = {
             passed_timeout has_only_waited""",
         EXPORTED: """signal_request_ids signal_milliseconds inherited_signal_count earlier_updates reset_request_id origins dismissal
             is_cancelled_after_end holds_repaired_activities awaits_family_milliseconds failed_activities_event_id object_call made_calls
-            object chosen_ids abandoned_steps""",
+            object chosen_ids abandoned_steps unread_signals""",
         LOCAL: """closed_index sticky reset_run queried_index namespace group_id deleted limits slot lent_index borrowed_index
             lingering_attempts transfer taken_deliveries is_of_restored""",
         REFUSED: "function swift_pauses open_swift_steps operations callbacks remote_outbox turns activity operation joiners",

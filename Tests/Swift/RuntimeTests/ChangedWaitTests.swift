@@ -120,7 +120,43 @@ final class ChangedWaitTests: XCTestCase {
         return (cluster, id)
     }
 
-    func test_anUnfitSignalWaitsForOtherCode_aFitOne_anOperator_orACancellation() throws {
+    func test_onlyASignalThatComesInTimeEndsAStuckWait() throws {
+        let own: Code = { try await $0.next(go, within: .seconds(10)) ?? -1 }
+        let selecting: Code = { context in
+            var result = 0
+            try await context.select(.signal(go) { result = $0 }, .timeout(.seconds(10)) { result = -1 })
+            return result
+        }
+        for wait in [own, selecting] {
+            let code: Code = { try await 10 * wait($0) + $0.next(go) }
+            for (second, hasOwner): (UInt64, Bool) in [(5, true), (5, false), (20, true), (20, false)] {
+                let (cluster, id) = try TestCluster.running(Strict(code: code), until: 0)
+                if !hasOwner { cluster.crash(1) }
+                cluster.signal("go", #""yes""#)
+                cluster.run(until: .seconds(second))
+                cluster.clock.advance(to: .seconds(second))
+                cluster.signal("go", "7")
+                cluster.run(until: .seconds(30))
+                cluster.clock.advance(to: .seconds(30))
+                if !hasOwner {
+                    try cluster.restart(1)
+                    try cluster.changeOwner(id, to: 1)
+                }
+                cluster.run(until: .seconds(40))
+                try cluster.deploy(cluster.registry, for: id)
+                cluster.run(until: .seconds(50))
+                XCTAssertEqual(try cluster.run(id).status, .running)
+                cluster.signal("raftoral/discard/go", "0")
+                cluster.run(until: .seconds(60))
+                if second < 10 { cluster.signal("go", "1") }
+                cluster.run()
+                let outcome = second < 10 ? "completed 71" : "completed -3"
+                XCTAssertEqual(try cluster.outcome(id), outcome, "at \(second), with an owner: \(hasOwner)")
+            }
+        }
+    }
+
+    func test_anUnfitSignalWaitsForOtherCode_anOperator_orACancellation() throws {
         let number: Code = { try await $0.next(go, within: .seconds(10)) ?? -1 }
         let selecting: Code = { context in
             var result = 0
@@ -128,8 +164,7 @@ final class ChangedWaitTests: XCTestCase {
             return result
         }
         let reliefs: [(String, (TestCluster) -> Void)] = [
-            ("completed 7", { $0.signal("go", "7") }), ("completed -1", { $0.signal("raftoral/discard/go", "0") }),
-            ("cancelled", { $0.cancel() }),
+            ("completed -1", { $0.signal("raftoral/discard/go", "0") }), ("cancelled", { $0.cancel() }),
         ]
         for code in [number, selecting] {
             for (outcome, relieve) in reliefs {
@@ -142,6 +177,8 @@ final class ChangedWaitTests: XCTestCase {
             }
         }
         let (cluster, id) = try stuck(number)
+        cluster.signal("go", "7")
+        cluster.run(until: .seconds(70))
         let text: Code = { context in
             let word = try await context.next(WorkflowSignal<String>("go"), within: .seconds(10))
             return try await context.next(WorkflowSignal<Int>("end")) + (word?.count ?? -1)

@@ -62,8 +62,17 @@ def _is_idle(task: Task) -> bool:
     return isinstance(awaited := internals.awaited_future(task), Future) and awaited.is_wait
 
 
+def _wanted(tasks: list[Task]) -> list[Task]:
+    return [task for task in tasks if not (task.is_unwanted or task.scopes and isinstance(task.scopes[0], UpdateScope))]
+
+
+def waits_of(tasks: list[Task]) -> tuple[str, ...]:
+    """The sleeps and the waits for signals in which `cancel_leftovers` finds these tasks."""
+    awaited = map(internals.awaited_future, _wanted(tasks))
+    return tuple(one.wait_title for one in awaited if isinstance(one, Future) and one.is_wait and not one.done())
+
+
 def cancel_leftovers(tasks: list[Task], spares_working: bool) -> bool:
     """Cancels each task once, and returns whether there was any. A task that waits for another one may still get its turn to work."""
-    wanted = [task for task in tasks if not (task.is_unwanted or task.scopes and isinstance(task.scopes[0], UpdateScope))]
-    cancelled = [task for task in wanted if (not spares_working or _is_idle(task)) and task.cancel()]
+    cancelled = [task for task in _wanted(tasks) if (not spares_working or _is_idle(task)) and task.cancel()]
     return bool(cancelled)

@@ -7,7 +7,16 @@ from typing import Any
 from .._errors import Mismatch, RunFailed, StepFailed
 from .._values import ending, error_of, recorded_rules
 from .._wire import schema as pb
-from .._wire.names import DISCARD_PREFIX, MAP_NAME, PAUSE_SOURCE, PROGRESS_MEMO, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL
+from .._wire.names import (
+    DISCARD_PREFIX,
+    MAP_NAME,
+    PAUSE_SOURCE,
+    PROGRESS_MEMO,
+    START_HEADER,
+    STATE_NAME,
+    STREAM_SIGNAL,
+    WAKE_SIGNAL,
+)
 from .context import Context
 from .ids import well_formed
 from .object_ids import is_call_id
@@ -104,7 +113,7 @@ def _signaled(run: Run, event: pb.WorkflowExecutionSignaledEventAttributes, even
     elif name.startswith(DISCARD_PREFIX):
         run.signals.discard(name)
     elif name != STREAM_SIGNAL:
-        run.signals.add(run, name, Signal(event_id, event.input))
+        run.signals.add(run, name, Signal(event_id, event.input, START_HEADER in event.header.fields))
 
 
 @_on("workflow_execution_cancel_requested")

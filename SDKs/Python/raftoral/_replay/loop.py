@@ -137,6 +137,8 @@ class Future(asyncio.Future[Any]):
     outlasts_cancellation = False
     # It stands for a sleep, or for the wait for a signal.
     is_wait = False
+    # What the end of a run calls that wait, such as `sleep at shop.py:12`.
+    wait_title = ""
 
     def __init__(self, loop: "RunLoop") -> None:
         asyncio.Future.__init__(self, loop=loop)

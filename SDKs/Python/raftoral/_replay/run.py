@@ -18,7 +18,7 @@ from .._wire.formats import FORMAT_HEADERS, has_format_header
 from .._wire.messages import Duration, command, duration
 from .._wire.names import DELAY_HEADER, HELD_HEADER, KEYS_HEADER, SEED_HEADER, SIGNALS_HEADER
 from . import internals, results
-from .branches import cancel_leftovers, has_wanted_work
+from .branches import cancel_leftovers, has_wanted_work, waits_of
 from .definitions import Host
 from .draws import Draws
 from .generators import Generators
@@ -88,6 +88,8 @@ class Run(RunState):
     # The signal whose timeout is about to begin.
     timed_signal: str | None = None
     shown_wait = ""
+    # The waits of the tasks that its return has cancelled.
+    cancelled_waits: tuple[str, ...] = ()
     # A worker has reported a wake-up from outside, and no event has woken the code since then.
     was_woken_from_outside = False
     wakeup_count = 0
@@ -191,8 +193,7 @@ class Run(RunState):
             sys.set_asyncgen_hooks(self.generators.begin, self.generators.finalize)
         try:
             RunState.settle(self)
-            while self.signals.held_timers and not self.signals.find_stuck(self):
-                self.signals.held_timers.popleft()()
+            while self.signals.held and self.signals.release(self):
                 RunState.settle(self)
             for _ in range(_CLEANUP_ROUND_COUNT) if self.tasks and self.main.done() or self.generators.begun else ():
                 if not (self.main.done() and self.begin_cleanup()):
@@ -234,6 +235,7 @@ class Run(RunState):
         """A branch that the function leaves behind within a saga compensates before the run ends."""
         if self.tasks and self.has_returned():
             is_working = has_wanted_work(self)
+            self.cancelled_waits += waits_of(self.leftovers())
             if (has_cancelled := cancel_leftovers(self.leftovers(), spares_working=is_working)) or is_working:
                 return has_cancelled
         if self.updates.are_working():
@@ -304,10 +306,11 @@ class Run(RunState):
         timer.due = (self.clock() if is_sleep else self.time()) + delay
         timer.callback = functools.partial(callback, *args)
         timer.context = context or contextvars.copy_context()
-        if is_sleep:
-            args[0].is_wait = True
         if self.rules.names_timers:
             timer.summary = title + internals.calling_line()
+        if is_sleep:
+            args[0].is_wait = True
+            args[0].wait_title = timer.summary or title
         return timer
 
     def call_at(
@@ -369,7 +372,8 @@ class Run(RunState):
         if self.is_cancel_requested:
             return command("cancel_workflow_execution")
         step_count = sum(self.places.counts.values())
-        unread = self.signals.unread()
+        # Our node carries the signals that have events. The others have come in this header, so they fit into it.
+        unread = [(name, one.packed) for name, one in self.signals.unread() if one.id < 0 or not self.limits.passes_signals]
         header = self.header_for(f"next {step_count} {digest}", True)
         # The next run is a sibling of this one, or a loop would nest its spans without end.
         if self.start_header:
@@ -391,7 +395,7 @@ class Run(RunState):
         self.is_eviction_due = bool(self.hold_count)
         if self.is_eviction_due or self.is_evicted:
             return
-        self.signals.held_timers.clear()
+        self.signals.held.clear()
         super().evict()
         # Without these cycles, most of the run is freed before the garbage collector looks.
         self.open.clear()

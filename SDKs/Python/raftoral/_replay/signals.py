@@ -31,6 +31,8 @@ class Signal:
     # The id of its event. Those that the former run has left count down from -1.
     id: int
     packed: pb.Payloads
+    # The node has kept the start that brought it, which begins the next run if this one completes without taking it.
+    has_start: bool = False
     # A wait has passed it over.
     is_unfit: bool = False
     # The run's cancellation has followed it, so it makes no wait stuck.
@@ -63,8 +65,8 @@ class Signals:
         self.receivers: dict[str, collections.OrderedDict[Receiver, None]] = {}
         # Those that have a marker.
         self.unfit_ids: set[int] = set()
-        # They have fired while a wait was stuck.
-        self.held_timers: collections.deque[Callable[[], None]] = collections.deque()
+        # The timers that have fired while a wait was stuck, and the signals that have followed them, with their names.
+        self.held: collections.deque[Callable[[], None] | tuple[str, Signal]] = collections.deque()
         # By the ids of the signals that the replay has yet to take.
         self.records: dict[int, _Record] = {}
         self.recorded_waits: set[tuple[str, str]] = set()
@@ -76,6 +78,13 @@ class Signals:
             self.recorded_waits.add((position, name))
 
     def add(self, run: RunState, name: str, signal: Signal) -> None:
+        """Any held timer may be the deadline of the wait that would take this signal."""
+        if self.held and run.rules.holds_late_signals:
+            self.held.append((name, signal))
+        else:
+            self.deliver(run, name, signal)
+
+    def deliver(self, run: RunState, name: str, signal: Signal) -> None:
         if signal.id in self.unfit_ids and not run.rules.keeps_unfit_signals:
             return
         self.queues[name].append(signal)
@@ -111,6 +120,7 @@ class Signals:
     def arrival(self, run: RunState, name: str, line: str, reasons: dict[int, Unfit]) -> Receiver:
         receiver = Receiver(run)
         receiver.line, receiver.reasons = line, reasons
+        receiver.wait_title = f"signal '{name}'{line}"
         receiver.waiting = self.receivers.setdefault(name, collections.OrderedDict())
         receiver.waiting[receiver] = None
         return receiver
@@ -119,8 +129,8 @@ class Signals:
         """The name and the line of each wait."""
         return ((name, one.line) for name, receivers in self.receivers.items() for one in receivers)
 
-    def unread(self) -> list[tuple[str, pb.Payloads]]:
-        return [(name, one.packed) for name, queue in self.queues.items() for one in queue]
+    def unread(self) -> list[tuple[str, Signal]]:
+        return [(name, one) for name, queue in self.queues.items() for one in queue]
 
     def find_stuck(self, run: RunState) -> tuple[str, int, Unfit] | None:
         """Of a wait that has only unfit signals: their name, the id of the last one, and why that does not fit."""
@@ -141,7 +151,15 @@ class Signals:
 
     def fire(self, run: RunState, timer: Callable[[], None]) -> None:
         """A timeout would say that no signal has come."""
-        self.held_timers.append(timer) if self.find_stuck(run) else timer()
+        self.held.append(timer) if self.find_stuck(run) else timer()
+
+    def release(self, run: RunState) -> bool:
+        """Gives the code the oldest timer or signal that is held. Returns False if that is a timer which has to wait on."""
+        if callable(self.held[0]) and self.find_stuck(run):
+            return False
+        oldest = self.held.popleft()
+        oldest() if callable(oldest) else self.deliver(run, *oldest)
+        return True
 
     def take(self, run: RunState, name: str, hint: Any, reasons: dict[int, Unfit]) -> Any:
         """The value of the oldest signal that fits, or `NOTHING`. A wait keeps its `reasons`, so it reads each signal once."""

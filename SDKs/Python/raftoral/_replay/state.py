@@ -22,7 +22,7 @@ from .room import Room
 # What `describe` shows of a wait. Temporal's server allows 400 bytes.
 SUMMARY_BYTE_COUNT_MAX = 300
 # The replay of an export has no server to ask.
-_ASSUMED_LIMITS = WorkerLimits(pauses_steps=True, compensates_timeouts=True, delays_children=True)
+_ASSUMED_LIMITS = WorkerLimits(pauses_steps=True, compensates_timeouts=True, delays_children=True, passes_signals=True)
 R = TypeVar("R")
 Arguments = TypeVarTuple("Arguments")
 

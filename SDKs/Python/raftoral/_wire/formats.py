@@ -104,6 +104,8 @@ class Format:
         self.pauses_on_misuse = since_4
         # A wait for a signal times out as usual after a cancellation, also before Python 3.11.3.
         self.times_out_after_cancellation = since_4
+        # No signal overtakes a timer that an unfit signal holds back. Without this, one that fits ends the wait at any time.
+        self.holds_late_signals = since_4
 
         # These are all that the option `strict` decides: values that lose a part, and repeated steps without ids.
         self.refuses_losses = is_strict

@@ -40,8 +40,12 @@ KEYS_HEADER = "raftoral-keys"
 SEED_HEADER = "raftoral-seed"
 # The task queue of all Swift workflows.
 SWIFT_QUEUE = "raftoral/functions"
-# The header that carries unread signals to the next run.
+# The header that carries unread signals to the next run, unless the node does.
 SIGNALS_HEADER = "raftoral-signals"
+# The header of a signal's event in which the node keeps the start that has brought the signal.
+START_HEADER = "raftoral-start"
+# The marker before the end of a run, with its unread signals and the waits that it cancels.
+END_MARKER = "raftoral/end"
 # The header that delays a child or a call, in decimal milliseconds.
 DELAY_HEADER = "raftoral-delay"
 # The signal by which a worker gets a workflow task. The code never sees it.

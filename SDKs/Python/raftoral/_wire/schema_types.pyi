@@ -2928,8 +2928,9 @@ class GetWorkerLimitsResponse(_Base):
     delays_children: bool
     finds_mistakes: bool
     paces_stalls: bool
+    passes_signals: bool
     takes_worker_waits: bool
-    def __init__(self, *, history_events: int | None = ..., history_bytes: int | None = ..., payload_bytes: int | None = ..., takes_streams: bool | None = ..., pauses_steps: bool | None = ..., finishes_steps: bool | None = ..., has_objects: bool | None = ..., compensates_timeouts: bool | None = ..., delays_children: bool | None = ..., finds_mistakes: bool | None = ..., paces_stalls: bool | None = ..., takes_worker_waits: bool | None = ...) -> None: ...
+    def __init__(self, *, history_events: int | None = ..., history_bytes: int | None = ..., payload_bytes: int | None = ..., takes_streams: bool | None = ..., pauses_steps: bool | None = ..., finishes_steps: bool | None = ..., has_objects: bool | None = ..., compensates_timeouts: bool | None = ..., delays_children: bool | None = ..., finds_mistakes: bool | None = ..., paces_stalls: bool | None = ..., passes_signals: bool | None = ..., takes_worker_waits: bool | None = ...) -> None: ...
 
 class ListLimitsRequest(_Base):
     namespace: str

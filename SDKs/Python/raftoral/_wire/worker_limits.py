@@ -22,6 +22,7 @@ class WorkerLimits:
     finds_mistakes: bool = False
     paces_stalls: bool = False
     takes_worker_waits: bool = False
+    passes_signals: bool = False
 
     @classmethod
     def of(cls, response: pb.GetWorkerLimitsResponse) -> Self:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from .._replay.definitions import Host
 from .._replay.forecast import forecast_after
 from .._replay.history import has_unsent_records, seen_marker
+from .._replay.leftovers import Leftovers
 from .._replay.objects.calls import ObjectCall
 from .._replay.operations import Activity, Step
 from .._replay.run import Run
@@ -80,6 +81,8 @@ class Decisions:
     calling: ObjectCall | None = None
     # Its first eager step gets the slot of the attempt whose result it travels with.
     inherits_slot = False
+    # What its closing command leaves behind.
+    leftovers: Leftovers | None = None
 
     def __init__(self, runs: TaskOwner, run_id: str, entry: Entry, started_id: int) -> None:
         self.runs, self.worker, self.run_id = runs, runs.worker, run_id
@@ -134,7 +137,8 @@ class Decisions:
             if run.holder:
                 self.closing = run.holder.close(self.closing, completion, self.worker.client.limits.payload_bytes)
             self.withdrawn = list(run.open.values())
-            last = [seen_marker(run, 0), self.closing]
+            self.leftovers = Leftovers(run, self.closing)
+            last = [seen_marker(run, 0), self.leftovers.marker(), self.closing]
         else:
             check_waits(run)
             if run.order:
@@ -234,6 +238,8 @@ class Decisions:
         self.entry.started_id = started_id
         if self.runs.spans:
             self.runs.spans.note_stored(self.run_id, self.entry, self.closing)
+        if self.leftovers:
+            self.leftovers.report()
         while self.queries:
             self.queries.pop()(self.entry.run)
         if self.closing and self.closing.HasField("complete_workflow_execution_command_attributes"):

@@ -3,7 +3,7 @@
 import { RunFailed, StepFailed } from "../errors";
 import { ending, errorOf } from "../values/failures";
 import { lengthOf } from "../wire/durations";
-import { DISCARD_PREFIX, MAP_NAME, PAUSE_SOURCE, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL } from "../wire/names";
+import { DISCARD_PREFIX, MAP_NAME, PAUSE_SOURCE, START_HEADER, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL } from "../wire/names";
 import { isCallId } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
@@ -142,7 +142,7 @@ const HANDLERS: Handlers = {
     if (run.holder && event.signalName === STATE_NAME) return;
     if (event.signalName === MAP_NAME) return run.ownMaps().receive(event.input);
     if (event.signalName.startsWith(DISCARD_PREFIX)) run.signals.discard(event.signalName);
-    else run.signals.add(event.signalName, id, event.input.payloads[0]);
+    else run.signals.add(event.signalName, id, event.input.payloads[0], START_HEADER in event.header.fields);
     run.wake();
   },
   workflowExecutionCancelRequested: (run) => run.cancel(),

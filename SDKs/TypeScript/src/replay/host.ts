@@ -38,7 +38,7 @@ export const USUAL_LIMITS = decode("GetWorkerLimitsResponse", Buffer.of());
 Object.assign(USUAL_LIMITS, { historyEvents: 51_200, historyBytes: 50 << 20, payloadBytes: 2 << 20 });
 
 /** What only some servers do. */
-export type Ability = "pausesSteps" | "compensatesTimeouts" | "delaysChildren";
+export type Ability = "pausesSteps" | "compensatesTimeouts" | "delaysChildren" | "passesSignals";
 
 /** A worker, or the replay of an export. */
 export interface Host {

@@ -75,6 +75,8 @@ export class Run extends RunState {
   awaitsVerdict = false;
   /** The summary of its last marker of a wait. */
   recordedWaits = "";
+  /** The waits that its function has left behind. */
+  readonly droppedWaits: Wait[] = [];
 
   start(started: api.WorkflowExecutionStartedEventAttributes, context: Context, fn: Pick<Startable, "body" | "declared">): void {
     const { body, declared } = fn;
@@ -178,6 +180,7 @@ export class Run extends RunState {
     if (!this.rules.hasSafeEnds) return;
     for (const wait of this.open.values()) {
       if (!(wait instanceof Wait) || isInOpenBlock(wait.scope)) continue;
+      this.droppedWaits.push(wait);
       this.open.delete(wait.id);
       this.unsent.delete(wait);
       this.polled.delete(wait);

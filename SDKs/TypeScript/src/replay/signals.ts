@@ -24,6 +24,8 @@ interface Arrival {
   /** The id of its event, or -1, -2… if the former run has passed it on. */
   id: number;
   payload: Payload;
+  /** The node has kept the start that brought it, which begins the next run if this one completes without taking it. */
+  hasStart: boolean;
   /** A wait has taken it before, which the history records. */
   isReturned?: boolean;
   /** Why it does not fit, by the waits that have passed it over. */
@@ -37,16 +39,22 @@ export class Signals {
   readonly unfit = new Set<number>();
   private readonly unread = new Map<string, Arrival[]>();
   private readonly taken = new WeakMap<Operation, Arrival>();
-  /** They have fired while a wait was stuck. */
-  private readonly heldTimers: (() => void)[] = [];
+  /** The timers that have fired while a wait was stuck, and the signals that have followed them. */
+  private readonly held: ((() => void) | Arrival)[] = [];
   private isReading = false;
 
   constructor(private readonly run: RunState) {}
 
-  add(name: string, id: number, payload = put(undefined)): void {
+  /** Any held timer may be the deadline of the wait that would take this signal. */
+  add(name: string, id: number, payload = put(undefined), hasStart = false): void {
     if (!this.run.rules.keepsUnfitSignals && this.unfit.has(id)) return;
-    const arrival = { name, id, payload };
-    if (!this.unread.get(name)?.push(arrival)) this.unread.set(name, [arrival]);
+    const arrival = { name, id, payload, hasStart };
+    if (this.held.length && this.run.rules.holdsLateSignals) this.held.push(arrival);
+    else this.deliver(arrival);
+  }
+
+  private deliver(arrival: Arrival): void {
+    if (!this.unread.get(arrival.name)?.push(arrival)) this.unread.set(arrival.name, [arrival]);
   }
 
   /** Takes the name of the operator's signal. */
@@ -86,10 +94,28 @@ export class Signals {
       timer();
       return;
     }
-    this.heldTimers.push(timer);
-    this.run.onIdle = () => {
-      while (this.heldTimers.length && !this.run.isAwake && !this.findStuck()) this.heldTimers.shift()?.();
-    };
+    this.held.push(timer);
+    this.run.onIdle = () => this.release();
+  }
+
+  /** Gives the code what is held, in the order of the history, until it wakes or a timer has to wait on. */
+  private release(): void {
+    while (this.held.length && !this.run.isAwake) {
+      const [oldest] = this.held;
+      if (typeof oldest === "function" && this.findStuck()) return;
+      this.held.shift();
+      if (typeof oldest === "function") {
+        oldest();
+      } else {
+        this.deliver(oldest);
+        this.run.wake();
+      }
+    }
+  }
+
+  /** The signals that the code has not taken, the oldest of each name first. */
+  remaining(): Arrival[] {
+    return [...this.unread.values()].flat();
   }
 
   has(name: string): boolean {
@@ -102,9 +128,9 @@ export class Signals {
     for (const [index, name] of (take(names) as string[]).entries()) this.add(name, -1 - index, payloads[index]);
   }
 
-  /** The unread signals for the next run, if there are any. */
+  /** The header for the next run. Our node carries the signals that have events. The others have come in it, so they fit. */
   carried(): Payload | undefined {
-    const arrivals = [...this.unread.values()].flat();
+    const arrivals = this.remaining().filter(({ id }) => id < 0 || this.run.lacks("passesSignals"));
     if (!arrivals.length) return undefined;
     const packed = { payloads: [put(arrivals.map(({ name }) => name)), ...arrivals.map(({ payload }) => payload)] };
     return put(encode("Payloads", this.run.host.checked(packed, "the list of unread signals")));

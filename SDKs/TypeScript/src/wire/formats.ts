@@ -86,6 +86,8 @@ export class Format {
   readonly hasExactIntegers = this.number >= 4;
   /** A step that throws `UsageError` pauses at once. Without this, that is its final failure. */
   readonly pausesOnMisuse = this.number >= 4;
+  /** No signal overtakes a timer that an unfit signal holds back. Without this, one that fits ends the wait at any time. */
+  readonly holdsLateSignals = this.number >= 4;
 
   /** A value that would lose a part is refused. */
   readonly refusesLosses = this.isStrict;

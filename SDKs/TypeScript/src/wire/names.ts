@@ -40,8 +40,12 @@ export const KEYS_HEADER = "raftoral-keys";
 export const SEED_HEADER = "raftoral-seed";
 /** The task queue of all Swift workflows. */
 export const SWIFT_QUEUE = "raftoral/functions";
-/** The header that carries unread signals to the next run. */
+/** The header that carries unread signals to the next run, unless the node does. */
 export const SIGNALS_HEADER = "raftoral-signals";
+/** The header of a signal's event in which the node keeps the start that has brought the signal. */
+export const START_HEADER = "raftoral-start";
+/** The marker before the end of a run, with its unread signals and the waits that it cancels. */
+export const END_MARKER = "raftoral/end";
 /** The header that delays a child or a call, in decimal milliseconds. */
 export const DELAY_HEADER = "raftoral-delay";
 /** The signal by which a worker gets a workflow task. The code never sees it. */

@@ -6,6 +6,7 @@ import { summarized } from "../replay/commands";
 import { Forecast } from "../replay/forecast";
 import type { Host } from "../replay/host";
 import type { Variables } from "../replay/isolation";
+import { Leftovers } from "../replay/leftovers";
 import { Call, Read } from "../replay/objects/calls";
 import type { Operation } from "../replay/operation";
 import { Activity, Step, Wait } from "../replay/operations";
@@ -95,6 +96,7 @@ export class Decisions {
   closing?: Init<api.Command>;
   private readonly worker = this.runs.worker;
   private withdrawn: Operation[] = [];
+  private leftovers?: Leftovers;
 
   /** With `hasSlot` they go with the result of an attempt, whose slot becomes free with the same response. */
   constructor(
@@ -113,7 +115,8 @@ export class Decisions {
     if (run.notes.length) completion.commands.push(...run.notes.splice(0));
     this.closing = run.closingCommand();
     if (this.closing) {
-      completion.commands.push(...run.markers(), this.closing);
+      this.leftovers = new Leftovers(run, this.closing);
+      completion.commands.push(...run.markers(), ...this.leftovers.markers(), this.closing);
       this.withdrawn = [...run.open.values()];
     } else {
       this.addOperations(run, completion);
@@ -212,6 +215,7 @@ export class Decisions {
     entry.startedId = startedId;
     runs.spans?.noteStored(this.runId, entry, this.closing);
     if (this.closing) {
+      this.leftovers?.report();
       runs.points.forget(this.runId);
       runs.release(this.runId, this.closing.completeWorkflowExecutionCommandAttributes?.result as api.Payloads);
     } else {

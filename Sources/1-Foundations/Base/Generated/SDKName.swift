@@ -42,8 +42,12 @@ package enum SDKName {
     package static let seedHeader = "raftoral-seed"
     /// The task queue of all Swift workflows.
     package static let swiftQueue = "raftoral/functions"
-    /// The header that carries unread signals to the next run.
+    /// The header that carries unread signals to the next run, unless the node does.
     package static let signalsHeader = "raftoral-signals"
+    /// The header of a signal's event in which the node keeps the start that has brought the signal.
+    package static let startHeader = "raftoral-start"
+    /// The marker before the end of a run, with its unread signals and the waits that it cancels.
+    package static let endMarker = "raftoral/end"
     /// The header that delays a child or a call, in decimal milliseconds.
     package static let delayHeader = "raftoral-delay"
     /// The signal by which a worker gets a workflow task. The code never sees it.

@@ -113,6 +113,7 @@ extension ExecutionMachine {
         }
         _ = affordable(receivers(of: command, run), beside: run) { need($0, at: time, &needs) }
         for name in objects.companions(of: .none, run, in: namespace) { need(name, at: time, &needs) }
+        if case .end(let end) = command { run.unread.collectNeeds(of: end, rules, &needs) }
     }
 
     /// An entry starts one child at most, so each child would wait for a fetch of its own. This adds what the next entries need.

@@ -77,6 +77,7 @@ extension ExecutionCommand.ImportRun: TransferCommand {
             }
             arrival.state = unrecorded.added(to: arrival.state, at: change.now)
         }
+        if !change.rules.passesUnreadSignals { arrival.state.forgetUnreadSignals() }
         if !change.rules.keepsChosenIDs { arrival.state.forgetChosenIDs() }
         if !change.rules.listsAbandonedSteps { arrival.state.forgetAbandonedSteps() }
         return .imported(try arrival.apply(&change))

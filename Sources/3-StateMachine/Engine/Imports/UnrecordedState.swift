@@ -31,7 +31,7 @@ extension UnrecordedState {
         return runIDs.allSatisfy { $0.utf8.count <= Self.runIDByteCountMax }
             && zip([0] + origins.map(\.end), origins).allSatisfy { $0 < $1.end && !$1.runUUID.isEmpty }
             && earlierUpdates.count <= UpdatePart.earlierUpdateCountMax
-            && ChosenIDPart.isValid(exported: chosenIDs)
+            && ChosenIDPart.isValid(exported: chosenIDs) && UnreadSignalPart.isValid(exported: self)
             && SignalPart.moving(signalIDs[...]).count == signalIDs.count
             && [resetRequestID, dismissal].allSatisfy { $0.utf8.count <= Validation.nameByteCountMax }
     }

@@ -36,14 +36,14 @@ package struct SignalPart: RunPart {
     static let endedSignalCountMin = 16
 
     /// Each request id counts once.
+    /// - Parameter start: has brought the signal, and begins the next run if this one completes without receiving it.
     func receive(
-        _ request: Temporal.SignalWorkflowExecutionRequest, _ change: inout Change
+        _ request: Temporal.SignalWorkflowExecutionRequest, storing start: StoredStart? = nil, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         if run.call.refuses(signal: request.signalName) {
             throw .invalid("only the cluster sends the signal '\(request.signalName)' to a call: choose another name")
         }
-        let isRemembered = !request.requestID.isEmpty && !change.injectedBugs.contains(.forgetsSignals)
-        if isRemembered {
+        if !request.requestID.isEmpty, !change.injectedBugs.contains(.forgetsSignals) {
             if knows(request.requestID, change.rules) { return .done }
             try requireRoomForSignalID(change)
         }
@@ -51,20 +51,31 @@ package struct SignalPart: RunPart {
             reached("a signal meets a protected workflow task")
             throw .closing
         }
-        if run.isSwiftWorkflow, run.history.byteCount + request.input.count > change.limits.historyByteCountPerRunMax {
+        let byteCount = request.input.count + (start?.request?.byteCount ?? 0)
+        if run.isSwiftWorkflow, run.history.byteCount + byteCount > change.limits.historyByteCountPerRunMax {
             throw .invalid("the workflow's history has \(run.history.byteCount) bytes, and no space for the signal")
         }
-        let isBatch = change.rules.hasStreams && request.signalName == StreamBatch.name
-        if isBatch {
+        if isBatch(request, change.rules) {
             try StreamBatch.requireRoom(for: request.input, in: run)
         } else {
-            try run.room.require(for: "signal", byteCount: request.input.count + request.header.count, change)
+            try run.room.require(for: "signal", byteCount: byteCount + request.header.count, change)
         }
-        if isRemembered { remember(request.requestID, change) }
-        run.record(
-            .workflowExecutionSignaledEventAttributes(request.attributes), links: request.links, needsWorker: !isBatch,
-            &change)
+        add(request, storing: start, &change)
         return .done
+    }
+
+    /// Records a signal that the run has accepted.
+    func add(_ request: Temporal.SignalWorkflowExecutionRequest, storing start: StoredStart?, _ change: inout Change) {
+        if !change.injectedBugs.contains(.forgetsSignals) { remember(request.requestID, change) }
+        var attributes = request.recorded(change.rules)
+        if let start { attributes.header = start.added(to: attributes.header) }
+        run.record(
+            .workflowExecutionSignaledEventAttributes(attributes), links: request.links,
+            needsWorker: !isBatch(request, change.rules), &change)
+    }
+
+    private func isBatch(_ request: Temporal.SignalWorkflowExecutionRequest, _ rules: Rules) -> Bool {
+        rules.hasStreams && request.signalName == StreamBatch.name
     }
 
     // MARK: - Request ids
@@ -180,6 +191,13 @@ package struct SignalPart: RunPart {
 extension Temporal.SignalWorkflowExecutionRequest {
     var attributes: Temporal.WorkflowExecutionSignaledEventAttributes {
         .init(signalName: signalName, input: input, identity: identity, header: header, requestID: requestID)
+    }
+
+    /// The attributes as the history gets them.
+    func recorded(_ rules: Rules) -> Temporal.WorkflowExecutionSignaledEventAttributes {
+        var event = attributes
+        if rules.passesUnreadSignals { event.header = StoredStart.removed(from: header) }
+        return event
     }
 }
 

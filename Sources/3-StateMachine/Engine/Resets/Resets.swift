@@ -366,7 +366,7 @@ extension EventAttributes {
 extension Temporal.ResetWorkflowExecutionRequest {
     func reapplies(_ event: EventAttributes, _ rules: Rules) -> Bool {
         reapplies(event.eventType) && !(rules.hasStreams && event.isStreamBatch)
-            && !(rules.hasObjects && event.isGrantOfKey)
+            && !(rules.hasObjects && event.isGrantOfKey) && !(rules.passesUnreadSignals && event.isCarriedSignal)
     }
 
     /// Whether the new run gets such an event from after the reset point.

@@ -114,7 +114,9 @@ extension Rules {
         case .signalWait(var wait) where !isLevel11:
             wait.endMilliseconds = 0
             return .signalWait(wait)
-        case .end(var end) where !isLevel11:
+        case .end(var end) where !isLevel12:
+            end.unreadPositions = []
+            if isLevel11 { return .end(end) }
             end.next?.runKey = ""
             end.next?.header = []
             end.state = nil

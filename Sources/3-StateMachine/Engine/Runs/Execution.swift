@@ -18,6 +18,8 @@ public final class Execution {
     public internal(set) var function: WorkflowRun?
     /// The run that begins in the same entry in which this one has ended.
     var successor: Successor?
+    /// The run has completed with unread signals in this entry, and their stored starts may begin another one.
+    var mayPassStarts = false
     /// The engine's totals count the run as ended.
     var isCountedAsClosed = false
     /// The run is a stray that the engine's totals no longer count.

@@ -91,6 +91,7 @@ extension Execution {
         visitor.visit(operations, &value)
         visitor.visit(updates, &value)
         visitor.visit(signals, &value)
+        visitor.visit(unread, &value)
         visitor.visit(outbox, &value)
         visitor.visit(pause, &value)
         visitor.visit(trouble, &value)

@@ -133,7 +133,7 @@ package struct RunStarts {
         if let signal = start.signal {
             try engine.update(run, &change) { run, change throws(ExecutionRejection) in
                 run.endBackoff(change)
-                return try run.signals.receive(signal, &change)
+                return try run.signals.receive(signal, storing: StoredStart(start, finding: run, change.rules), &change)
             }
         }
         if let options = start.request.onConflictOptions {
@@ -204,7 +204,8 @@ package struct RunStarts {
                 links: start.request.links.without(linksOf: start.request.completionCallbacks, change.rules))
             if let signal = start.signal {
                 run.signals.remember(signal.requestID, change)
-                run.append(.workflowExecutionSignaledEventAttributes(signal.attributes), change, links: signal.links)
+                let event = signal.recorded(change.rules)
+                run.append(.workflowExecutionSignaledEventAttributes(event), change, links: signal.links)
             }
             run.workflowTask.schedule(&change)
             engine.objects.grantFreeKey(toNew: run, &change)

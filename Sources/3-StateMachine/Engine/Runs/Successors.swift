@@ -11,7 +11,7 @@ final class Successor {
     let header: [UInt8]
     let initiator: Temporal.ContinueAsNewInitiator
     let failure: [UInt8]
-    /// The signals that the previous Swift run left unread.
+    /// The signals that the previous run has left unread.
     var signals: [Temporal.WorkflowExecutionSignaledEventAttributes] = []
     /// The command that continues the run as new may ask for it.
     var versioningBehavior = Temporal.ContinueAsNewVersioningBehavior.unspecified

@@ -8,8 +8,11 @@ extension SwiftPart {
         guard let function = run.function else { invariantBroken("the run is one of a function") }
         // The code has not noticed the request yet, and the next run would not know of it.
         guard !run.state.isCancelRequested else {
-            return end(.init(run: run.id, status: .cancelled, failure: function.cancelReason), &change)
+            var cancellation = Command.End(run: run.id, status: .cancelled, failure: function.cancelReason)
+            cancellation.unreadPositions = next.unreadPositions
+            return end(cancellation, &change)
         }
+        run.unread.willEnd(givingUp: next.unreadPositions, change.rules)
         var unread = function.unreadMessages(at: next.unreadPositions)
         if change.rules.passesSignalsInOrder { unread = unread.ordered { $0.arrival < $1.arrival } }
         run.updates.release(updates: Set(unread.filter { $0.kind == .update }.map { UTF8Key($0.updateID) }), change)
@@ -21,8 +24,20 @@ extension SwiftPart {
                 memo: run.request.memo,
                 searchAttributes: attributes, cronSchedule: run.request.cronSchedule), 0, change)
         run.successor?.state.function?.version = next.version
+        guard !change.rules.passesUnreadSignals else { return }
         run.successor?.signals = unread.filter { $0.kind == .signal }.map {
             .init(signalName: $0.name, input: $0.value.list, identity: ExecutionMachine.identity)
+        }
+    }
+
+    /// The events of the signals that the code has not received.
+    /// - Parameter positions: waits that the code has given up.
+    func unreadSignals(at positions: [UInt32]) -> [Int64] {
+        let eventIDs = run.swiftMemory.messageEventIDs
+        guard !eventIDs.isEmpty, let function = run.function else { return [] }
+        return function.unreadMessages(at: positions).compactMap {
+            guard $0.kind == .signal, !$0.name.hasPrefix(SDKName.reservedPrefix) else { return nil }
+            return eventIDs.indices.contains($0.arrival - 1) ? eventIDs[$0.arrival - 1] : nil
         }
     }
 

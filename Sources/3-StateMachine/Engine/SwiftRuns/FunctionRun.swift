@@ -23,6 +23,8 @@ package struct SwiftPart: RunPart {
         /// Of the open steps. Each entry measures its run, which may have thousands.
         var openByteCount = 0
         var failures = StepFailures()
+        /// The events of the run's signals and updates. `RunMessage.arrival` counts them from 1.
+        var messageEventIDs: [Int64] = []
     }
 
     func didFetch() { run.swiftMemory.owner = activeOwner }
@@ -87,6 +89,7 @@ package struct SwiftPart: RunPart {
             begun.isDue = run.state.firstTaskMilliseconds == 0
             run.function = begun
             run.swiftMemory.streams = SwiftStreams()
+            run.swiftMemory.messageEventIDs = []
         case .markerRecordedEventAttributes, .timerStartedEventAttributes, .activityTaskScheduledEventAttributes,
             .startChildWorkflowExecutionInitiatedEventAttributes,
             .signalExternalWorkflowExecutionInitiatedEventAttributes,
@@ -117,10 +120,12 @@ package struct SwiftPart: RunPart {
             run.function?.takeKey(with: Payload(list: signal.input))
         case .workflowExecutionSignaledEventAttributes(let signal):
             let value = Payload(list: signal.input) ?? .null
+            run.swiftMemory.messageEventIDs.append(event.eventID)
             let position = run.function?.receive(signal.signalName, value, index: index, timeMilliseconds: time)
             if let position { run.swiftMemory.effects.append(.completed(run.id, position: position)) }
         case .workflowExecutionUpdateAcceptedEventAttributes(let accepted):
             let asked = FunctionUpdate(accepted.acceptedRequest)
+            run.swiftMemory.messageEventIDs.append(event.eventID)
             let position = run.function?.receive(
                 asked.name, asked.value, updateID: accepted.protocolInstanceID, index: index, timeMilliseconds: time)
             if let position { run.swiftMemory.effects.append(.completed(run.id, position: position)) }
@@ -219,6 +224,7 @@ package struct SwiftPart: RunPart {
     }
 
     func end(_ end: Command.End, _ change: inout Change) {
+        run.unread.willEnd(givingUp: end.unreadPositions, change.rules)
         switch end.status {
         case .completed:
             if let failure = run.call.willComplete(end, change) {

@@ -8,6 +8,8 @@ struct CommandOutcome {
     var changesRequest = false
     /// The state that a call of an object has recorded.
     var objectState: [UInt8]?
+    /// The signals that a function names before its end, because its code has not received them.
+    var unreadSignalEventIDs: [Int64] = []
 }
 
 extension Execution { var commands: WorkerCommands { WorkerCommands(run: self) } }
@@ -47,6 +49,7 @@ struct WorkerCommands {
                     header: marker.header, failure: marker.failure), change, userMetadata: metadata)
             run.sdk.didRecord(marker: marker.markerName, eventID)
             if marker.markerName == CallPart.stateName { outcome.objectState = marker.details["state"] ?? [] }
+            if let eventIDs = marker.unreadSignalEventIDs { outcome.unreadSignalEventIDs = eventIDs }
             if change.injectedBugs.contains(.storesStatesAtOnce) {
                 _ = run.call.willComplete(writing: outcome.objectState, change)
             }
@@ -79,6 +82,7 @@ struct WorkerCommands {
     private func end(
         _ command: Temporal.Command, _ completedID: Int64, _ outcome: CommandOutcome, _ change: borrowing Change
     ) {
+        if command.isClosing { run.unread.willEnd(naming: outcome.unreadSignalEventIDs, change.rules) }
         switch command.attributes {
         case .completeWorkflowExecutionCommandAttributes(let complete):
             if let failure = run.call.willComplete(writing: outcome.objectState, change) {

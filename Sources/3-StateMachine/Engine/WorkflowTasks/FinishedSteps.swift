@@ -18,6 +18,10 @@ extension ExecutionCommand.FinishStep: EngineCommand {
         decisions.map { ExecutionCommand.CompleteWorkflowTask(token: token, request: $0).receivers(from: run) } ?? []
     }
 
+    func collectNeeds(in _: Namespace, of engine: ExecutionMachine, at _: Int64, _ needs: inout Needs) {
+        decisions?.collectNeeds(of: token.run, in: engine, &needs)
+    }
+
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         if let run = engine.lookUp(.index(token.run)), run.namespace === engine.scope,
             let decided = run.state.decidedStep, decided.fingerprint == fingerprint

@@ -52,6 +52,10 @@ extension ExecutionCommand.CompleteWorkflowTask: AnyLevelCommand {
         return messages.isEmpty ? ofEnd : run.outbox.receivers(of: messages) + ofEnd
     }
 
+    func collectNeeds(in _: Namespace, of engine: ExecutionMachine, at _: Int64, _ needs: inout Needs) {
+        request.collectNeeds(of: token.run, in: engine, &needs)
+    }
+
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.task(token.run)
         if !engine.rules.readsStore, request.commands.contains(where: \.startsChild) {

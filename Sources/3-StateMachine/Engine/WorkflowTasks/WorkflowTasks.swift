@@ -218,12 +218,19 @@ package struct WorkflowTaskPart: RunPart {
     /// The part of its limit of updates from which a run gets the suggestion to continue as new.
     private static var suggestedUpdatePercentMin: Int64 { 90 }
 
-    // The suggestion has to come before a low limit of the namespace ends the run.
     private var hasManyEvents: Bool {
-        run.history.count >= min(Self.suggestedEventCountMax, run.keptLimits.eventCount / 2)
+        isLong(run.history.count, run.unread.carriedEventCount, Self.suggestedEventCountMax, run.keptLimits.eventCount)
     }
     private var hasManyBytes: Bool {
-        run.history.byteCount >= min(Self.suggestedByteCountMax, Int(run.keptLimits.historyByteCount / 2))
+        isLong(
+            Int64(run.history.byteCount), run.unread.carriedByteCount, Int64(Self.suggestedByteCountMax),
+            run.keptLimits.historyByteCount)
+    }
+
+    /// The suggestion has to come before a low limit of the namespace ends the run. Carried signals do not count, or each run would
+    /// take one of a long backlog and copy the rest. They may fill 90% of the limit, and our SDKs stop at 95%.
+    private func isLong(_ size: Int64, _ carried: Int64, _ suggested: Int64, _ limit: Int64) -> Bool {
+        size - carried >= min(suggested, (limit - carried) / (carried > 0 ? 4 : 2))
     }
 
     private var reasonsToContinue: [Temporal.SuggestContinueAsNewReason] {

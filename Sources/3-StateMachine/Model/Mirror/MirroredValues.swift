@@ -74,6 +74,7 @@ extension MirroredRecord {
             begunMilliseconds: record.begunMilliseconds.map { [$0] } ?? [],
             arrival: isMessage ? Int64(inbox.arrivals[record.position] ?? 0) : 0,
             updateID: isMessage ? inbox.openUpdate(at: record.position) ?? "" : "")
+        arrivalMilliseconds = isMessage ? inbox.arrivalTimes[record.position] ?? 0 : 0
     }
 }
 

@@ -46,7 +46,8 @@ package final class RunMirror {
             guard let record = HistoryEvent(mirrored) else {
                 throw Mismatch(description: "run \(id) has a record of the unknown kind \(mirrored.kind)")
             }
-            run.inbox.restore(record, arrival: Int(mirrored.arrival), updateID: mirrored.updateID)
+            run.inbox.restore(
+                record, arrival: Int(mirrored.arrival), at: mirrored.arrivalMilliseconds, updateID: mirrored.updateID)
             guard run.put(record) else { continue }
             if record.isPending {
                 beginsToWait = true

@@ -33,6 +33,7 @@ struct QuotaCalls {
                 delaysChildren: workflows.engine.rules.delaysChildren,
                 findsMistakes: configuration.isDevelopment || configuration.development != nil,
                 pacesStalls: workflows.engine.rules.pacesStalls,
+                passesSignals: workflows.engine.rules.passesUnreadSignals,
                 takesWorkerWaits: workflows.engine.rules.takesWorkerWaits))
     }
 

@@ -21,6 +21,7 @@ final class TimelineReader {
     private let waits: TimelineWaits
     private let maps: TimelineMaps
     private let work: TimelineWork
+    private let leftovers: TimelineLeftovers
     private var isFunction: Bool
     private var stallID: Int64?
     private var updates: [UTF8Key: Int64] = [:]
@@ -30,6 +31,7 @@ final class TimelineReader {
         waits = TimelineWaits(rows)
         maps = TimelineMaps(rows)
         work = TimelineWork(rows, maps, source)
+        leftovers = TimelineLeftovers(rows, source)
         isFunction = source.isFunction
     }
 
@@ -128,6 +130,7 @@ final class TimelineReader {
             entry.add(note: ValueText.line(end.reason))
         default: return
         }
+        leftovers.describe(in: &entry, isContinued: event.eventType == .workflowExecutionContinuedAsNew)
         endStall()
         rows.record(entry)
     }
@@ -175,12 +178,15 @@ final class TimelineReader {
             return rows.record(entry)
         }
         if name.hasPrefix(SDKName.discardPrefix) {
-            let discarded = name.dropFirst(SDKName.discardPrefix.count).drop { $0 != "/" }.dropFirst()
+            let subject = name.dropFirst(SDKName.discardPrefix.count)
+            let discarded = subject.drop { $0 != "/" }.dropFirst()
+            leftovers.discard(String(discarded), through: Int64(subject.prefix { $0 != "/" }) ?? 0)
             return request("discard \(TimelineWaits.title(of: .signal, String(discarded)))", "")
         }
         guard !name.hasPrefix(SDKName.reservedPrefix) else { return }
         var entry = TimelineEntry(.signal, TimelineWaits.title(of: .signal, name), .received)
         entry.setResult(signal.input)
+        leftovers.receive(signal: name)
         if source.isSwift { waits.receive(inSwift: entry.title) } else { waits.receive(signal: name) }
         rows.record(entry)
     }
@@ -216,8 +222,14 @@ final class TimelineReader {
             .marker, ValueText.line(marker.markerName), marker.failure.isEmpty ? .completed : .failed)
         switch marker.markerName {
         case SDKName.waitMarker: return waits.mark(ValueText.summary(in: metadata))
+        case SDKName.endMarker: return leftovers.cancelWaits(ValueText.summary(in: metadata))
+        case SDKName.seenMarker:
+            // The marker may have drawn values alone.
+            try? leftovers.read(seen: detail("seen"))
+            return
         case SDKName.unfitMarker:
             let signalID = Int64(String(decoding: detail("signal"), as: UTF8.self)) ?? 0
+            leftovers.passOver(signalID)
             return rows.change(signalID) { if $0.isOne(of: .signal) { $0.note = "did not fit its type" } }
         case SDKName.stateName:
             entry = TimelineEntry(.state, detail("state").isEmpty ? "clear the state" : "new state", .completed)

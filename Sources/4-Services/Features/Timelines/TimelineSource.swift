@@ -15,6 +15,11 @@ struct TimelineSource: Sendable {
     let isFunction: Bool
     let isBatch: Bool
     let waitsForKey: Bool
+    /// False for Swift runs, for functions of release 0.5, and for workflows on Temporal's SDKs.
+    let recordsTakenSignals: Bool
+    /// The events that the run's end has listed as unread, and those that it has passed to the next run.
+    let unreadSignals: [Int64]
+    let passedSignals: [Int64]
     /// Of a Swift run.
     let keys: StepKeys?
     /// The history has nothing about the attempts of an open step.
@@ -32,6 +37,9 @@ struct TimelineSource: Sendable {
         isBatch = RunTitle(run).isBatch
         isFunction = isSwift || run.sdk.isOfFunction || run.call.isOne
         waitsForKey = run.call.waitsForKey
+        recordsTakenSignals = run.sdk.format > 0
+        unreadSignals = run.unread.eventIDs
+        passedSignals = run.unread.passedEventIDs
         keys = run.function.map(StepKeys.init)
         activities = run.activities.unfinished
         let pauses = Dictionary(run.swift.unfinishedPauses.map { ($0.position, $0) }) { first, _ in first }

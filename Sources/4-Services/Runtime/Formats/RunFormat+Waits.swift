@@ -8,4 +8,6 @@ extension RunFormat {
     var extendsWaits: Bool { isLevel11 }
     /// A signal that does not fit waits for other code. Before: it was set aside for good.
     var keepsUnfitSignals: Bool { isLevel11 }
+    /// No signal overtakes a timer that an unfit signal holds back. Before: a signal that fitted ended the wait at any time.
+    var holdsLateSignals: Bool { isLevel12 }
 }

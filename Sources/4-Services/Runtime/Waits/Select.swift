@@ -118,6 +118,12 @@ extension RunExecution {
         guard run.format.namesCalls, calls.expects(marker) || hasMessage(olderThan: record, among: rivals) else {
             return false
         }
+        try await putBack(record, recording: marker)
+        return true
+    }
+
+    /// Leaves the message that the task has just received to a later wait.
+    func putBack(_ record: HistoryEvent, recording marker: Call) async throws {
         messageWaits.putBack(record)
         recordEvent(at: record.position)
         let branch = branches.caller
@@ -125,7 +131,6 @@ extension RunExecution {
         defer { endCall(at: claim.position, in: branch) }
         propose(decision: StepOutcome(value: .null, attempt: 1), .sideEffect, of: claim)
         _ = try await self.record(at: claim.position)
-        return true
     }
 
     private func hasMessage(olderThan record: HistoryEvent, among names: [MessageName]) -> Bool {

@@ -20,7 +20,7 @@ enum WaitLength {
     var isLimited: Bool { rest(at: 0) != nil }
 
     /// The date as a command has it, by which the wait does not depend on its owner's clock. 0: there is none.
-    fileprivate var end: Int64 { if case .until(let end) = self { max(1, end) } else { 0 } }
+    var end: Int64 { if case .until(let end) = self { max(1, end) } else { 0 } }
 
     /// Nil: there is no end.
     fileprivate func rest(at now: Int64) -> UInt64? {

@@ -7,13 +7,15 @@ private enum Relief: Sendable {
     /// This code can read the signal at the position.
     case fits(position: UInt32)
     case discard(HistoryEvent)
+    /// A signal has come after the time of the wait, and stays for a later one.
+    case late
 }
 
 extension WorkflowContext {
     /// The oldest signal of this name that fits its type, and that the run has not received yet. Waits durably if there is none.
     ///
     /// A signal that does not fit stays. While the wait has only such ones, the run is stuck and none of its timers fires, until other
-    /// code takes them or an operator discards them.
+    /// code takes them or an operator discards them. A signal that comes after such a timer does not overtake it.
     @concurrent
     public func next<Value>(_ signal: WorkflowSignal<Value>) async throws -> Value {
         try await next(signal, before: [])
@@ -41,14 +43,22 @@ extension WorkflowContext {
         async throws -> Value?
     {
         var length = length
+        var wasStuck = false
+        var hasLateSignal = false
         while true {
             let record: HistoryEvent
             if ownExecution?.messageWaits.unfitSignals(signal.name).isEmpty ?? true {
                 record = try await message(.signal, signal.name, &length, rivals: rivals)
+                if wasStuck, try await execution.value.putsBack(record, ifAfter: length.end) { return nil }
             } else {
-                switch try await relief(of: signal, rivals: rivals) {
+                wasStuck = true
+                switch try await relief(of: signal, by: hasLateSignal ? nil : length, rivals: rivals) {
                 case .signal(let next): record = next
+                case .late:
+                    hasLateSignal = true
+                    continue
                 case .discard(let request):
+                    hasLateSignal = false
                     let through = UInt64(String(decoding: request.value?.data ?? [], as: UTF8.self)) ?? 0
                     execution.value.messageWaits.discardUnfitSignals(signal.name, through: UInt32(clamping: through))
                     continue
@@ -89,7 +99,10 @@ extension WorkflowContext {
     }
 
     /// A marker says which signal other code has taken. Like each new call, it waits for the end of the replay.
-    private func relief<Value>(of signal: WorkflowSignal<Value>, rivals: [MessageName]) async throws -> Relief {
+    /// - Parameter limit: of the wait. Nil: a signal has come too late, and so would all further ones.
+    private func relief<Value>(of signal: WorkflowSignal<Value>, by limit: WaitLength?, rivals: [MessageName])
+        async throws -> Relief
+    {
         let execution = execution.value
         let fitting = execution.messageWaits.unfitSignals(signal.name).first { (try? decode(signal, $0)) != nil }?
             .position
@@ -102,23 +115,46 @@ extension WorkflowContext {
                 execution.watch.unfitNames.remove(at: index)
             }
         }
-        return try await first(of: 3) { [self] index -> Relief? in
+        let takesSignals = limit != nil
+        let relief: Relief = try await first(of: 3) { [self] index -> Relief? in
             var length = WaitLength.unlimited
             switch index {
             case 0:
                 let marker = Call(.sideEffect, "raftoral/taken")
                 guard fitting != nil || self.execution.value.calls.expects(marker) else { return nil }
                 return .fits(position: try await computed(marker) { fitting ?? 0 })
-            case 1: return .signal(try await message(.signal, signal.name, &length, rivals: rivals))
+            case 1:
+                guard takesSignals else { return nil }
+                return .signal(try await message(.signal, signal.name, &length, rivals: rivals))
             default: return .discard(try await message(.signal, SDKName.discardPrefix + signal.name, &length))
             }
         }
+        guard case .signal(let record) = relief else { return relief }
+        let ends = [limit?.end ?? 0, execution.firstHeldMilliseconds].filter { $0 > 0 }
+        return try await execution.putsBack(record, ifAfter: ends.min() ?? 0) ? .late : relief
     }
 }
 
 extension RunExecution {
     /// A timeout would say that no signal has come.
     fileprivate func holdTimers() { messageWaits.holdTimers() }
+
+    /// When the first timer fired that a stuck wait holds back. 0: there is none.
+    fileprivate var firstHeldMilliseconds: Int64 {
+        messageWaits.heldTimers.compactMap { run.record(at: $0) }.filter { $0.value == nil }.map(\.timeMilliseconds)
+            .min() ?? 0
+    }
+
+    /// Leaves a signal to a later wait if it has come after `end`, unless that is 0. A marker tells each replay, because the time of
+    /// arrival is not in every copy of a history.
+    fileprivate func putsBack(_ record: HistoryEvent, ifAfter end: Int64) async throws -> Bool {
+        guard run.format.holdsLateSignals, record.value != nil else { return false }
+        let marker = Call(.sideEffect, "raftoral/late")
+        let isLate = end > 0 && run.arrivalMilliseconds(at: record.position) > end
+        guard calls.expects(marker) || isLate && !mayHavePassedHere else { return false }
+        try await putBack(record, recording: marker)
+        return true
+    }
 
     fileprivate func releaseTimers() {
         for position in messageWaits.releaseTimers() where isRunning { recordEvent(at: position) }

@@ -34,6 +34,8 @@ typedef struct Raftoral__Engine__ExecutionCommand Raftoral__Engine__ExecutionCom
 typedef struct Raftoral__Engine__TaskToken Raftoral__Engine__TaskToken;
 typedef struct Raftoral__Engine__TaskOffer Raftoral__Engine__TaskOffer;
 typedef struct Raftoral__Engine__StartExecution Raftoral__Engine__StartExecution;
+typedef struct Raftoral__Engine__StoredStart Raftoral__Engine__StoredStart;
+typedef struct Raftoral__Engine__UnreadSignals Raftoral__Engine__UnreadSignals;
 typedef struct Raftoral__Engine__AdoptFunctions Raftoral__Engine__AdoptFunctions;
 typedef struct Raftoral__Engine__FormerRun Raftoral__Engine__FormerRun;
 typedef struct Raftoral__Engine__RaiseLevel Raftoral__Engine__RaiseLevel;
@@ -852,6 +854,55 @@ struct  Raftoral__Engine__StartExecution
 #define RAFTORAL__ENGINE__START_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_execution__descriptor) \
     , (char *)protobuf_c_empty_string, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, 0 }
+
+
+/*
+ * A start with a signal that has found its workflow running. The event of the signal has it in the header `raftoral-start`.
+ */
+struct  Raftoral__Engine__StoredStart
+{
+  ProtobufCMessage base;
+  /*
+   * without its header, which is that of the signal
+   */
+  Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest *request;
+  Raftoral__Engine__FunctionState *function;
+  /*
+   * that of `UnreadSignals` when the start arrived
+   */
+  uint64_t generation;
+};
+#define RAFTORAL__ENGINE__STORED_START__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__stored_start__descriptor) \
+    , NULL, NULL, 0 }
+
+
+struct  Raftoral__Engine__UnreadSignals
+{
+  ProtobufCMessage base;
+  /*
+   * of an ended run: the signals that its code has not received, and that no other run has got
+   */
+  size_t n_event_ids;
+  int64_t *event_ids;
+  /*
+   * likewise: those that the next run has got
+   */
+  size_t n_passed_event_ids;
+  int64_t *passed_event_ids;
+  /*
+   * how often a completed run of the workflow id has passed stored starts on
+   */
+  uint64_t generation;
+  /*
+   * the signals that continue-as-new has carried into this run
+   */
+  int64_t carried_event_count;
+  int64_t carried_byte_count;
+};
+#define RAFTORAL__ENGINE__UNREAD_SIGNALS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__unread_signals__descriptor) \
+    , 0,NULL, 0,NULL, 0, 0, 0 }
 
 
 /*
@@ -3790,6 +3841,10 @@ struct  Raftoral__Engine__ExecutionState
   size_t n_abandoned_steps;
   char **abandoned_steps;
   /*
+   * from protocol level 12 on
+   */
+  Raftoral__Engine__UnreadSignals *unread_signals;
+  /*
    * the last completions from other groups that its chain has taken
    */
   size_t n_taken_deliveries;
@@ -3863,7 +3918,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, RAFTORAL__ENGINE__FAILURE_VERDICT__FAILURE_VERDICT_UNSPECIFIED, 0,NULL, 0,NULL, 0, 0, NULL, NULL, NULL, NULL, 0, 0, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, RAFTORAL__ENGINE__FAILURE_VERDICT__FAILURE_VERDICT_UNSPECIFIED, 0,NULL, 0,NULL, 0, 0, NULL, NULL, NULL, NULL, 0, 0, NULL, 0, 0,NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -5143,6 +5198,22 @@ Raftoral__Engine__StartExecution *
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
+/* Raftoral__Engine__StoredStart methods */
+void   raftoral__engine__stored_start__init
+                     (Raftoral__Engine__StoredStart         *message);
+Raftoral__Engine__StoredStart *
+       raftoral__engine__stored_start__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+/* Raftoral__Engine__UnreadSignals methods */
+void   raftoral__engine__unread_signals__init
+                     (Raftoral__Engine__UnreadSignals         *message);
+Raftoral__Engine__UnreadSignals *
+       raftoral__engine__unread_signals__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
 /* Raftoral__Engine__AdoptFunctions methods */
 void   raftoral__engine__adopt_functions__init
                      (Raftoral__Engine__AdoptFunctions         *message);
@@ -6378,6 +6449,12 @@ typedef void (*Raftoral__Engine__TaskOffer_Closure)
 typedef void (*Raftoral__Engine__StartExecution_Closure)
                  (const Raftoral__Engine__StartExecution *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__StoredStart_Closure)
+                 (const Raftoral__Engine__StoredStart *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__UnreadSignals_Closure)
+                 (const Raftoral__Engine__UnreadSignals *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__AdoptFunctions_Closure)
                  (const Raftoral__Engine__AdoptFunctions *message,
                   void *closure_data);
@@ -6870,6 +6947,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__execution_command__des
 extern const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__start_execution__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__stored_start__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__unread_signals__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__adopt_functions__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__raise_level__descriptor;

@@ -254,10 +254,14 @@ struct  Raftoral__MirroredRecord
    * of the update that this wait has taken, until it is answered
    */
   char *update_id;
+  /*
+   * when the message that this wait has taken entered the history; 0: not known
+   */
+  int64_t arrival_milliseconds;
 };
 #define RAFTORAL__MIRRORED_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__mirrored_record__descriptor) \
-    , 0, 0, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, (char *)protobuf_c_empty_string }
+    , 0, 0, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 /*

@@ -1710,10 +1710,15 @@ struct  Raftoral__WorkflowEnd
    */
   Raftoral__Payload *state;
   protobuf_c_boolean clears_state;
+  /*
+   * without `next`: as in `NextRun`. From protocol level 12 on
+   */
+  size_t n_unread_positions;
+  uint32_t *unread_positions;
 };
 #define RAFTORAL__WORKFLOW_END__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_end__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0,NULL }
 
 
 /*
@@ -3192,13 +3197,17 @@ struct  Raftoral__GetWorkerLimitsResponse
    */
   protobuf_c_boolean paces_stalls;
   /*
+   * the server passes on the unread signals that the marker `raftoral/end` names
+   */
+  protobuf_c_boolean passes_signals;
+  /*
    * a heartbeat can say what the worker itself waits for: docs/internals/formats.md
    */
   protobuf_c_boolean takes_worker_waits;
 };
 #define RAFTORAL__GET_WORKER_LIMITS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_worker_limits_response__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__GetNamespaceUsageRequest

@@ -267,10 +267,14 @@ struct  Raftoral__UnrecordedState
    */
   size_t n_abandoned_steps;
   char **abandoned_steps;
+  /*
+   * what its end has left unread, and what the ends of earlier runs have passed on
+   */
+  ProtobufCBinaryData unread_signals;
 };
 #define RAFTORAL__UNRECORDED_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__unrecorded_state__descriptor) \
-    , 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, {0,NULL}, 0,NULL }
+    , 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, {0,NULL}, 0,NULL, {0,NULL} }
 
 
 /*

@@ -156,6 +156,25 @@ test("an update that its worker cannot load is rejected, and keeps its id free",
   equal(await run.update("pay", [new Money(5)], { id: "once" }), 5);
 });
 
+test("a second copy of a class does not bypass its serializer, and a Date keeps no property", () => {
+  const loadModule = (Base) =>
+    class Price extends Base {
+      toJSON() {
+        return "450";
+      }
+    };
+  for (const Base of [Object, Uint8Array]) {
+    const [Price, Copy] = [loadModule(Base), loadModule(Base)];
+    const rules = rulesOf(Price, { name: "Price", dump: () => 450, load: () => new Price(), equal: () => true });
+    ok(stored(rules, [new Price()])[0] instanceof Price);
+    for (const value of [new Copy(), { prices: new Set([new (class Net extends Copy {})()]) }]) {
+      throws(() => stored(rules, value), /another class Price than that of the serializer 'Price'/);
+      if (Base === Object) ok(stored(rules.recorded([3, 1000]), value));
+    }
+  }
+  throws(() => stored(STRICT, [Object.assign(new Date(DAY), { zone: "CET" })]), /value\[0\].zone is a property of a Date/);
+});
+
 test("a serializer needs its parts, and a name and a class of its own", () => {
   throws(() => rulesOf(Money, { ...MONEY, name: "" }), /write app.serializer/);
   throws(() => rulesOf(Money, { ...MONEY, name: "Map" }), /already stores/);

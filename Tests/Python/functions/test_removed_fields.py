@@ -70,7 +70,7 @@ def test_a_signal_that_loses_a_field_stalls_until_the_rollback():
 
         return memory_history.decide(history, work, True)
 
-    history.signal("plan", {"n": 1, "discount": 5, "foreign": 7})
+    history.signal("plan", {"n": 1, "discount": 5, "foreign": None})
     assert deploy(old) is None
     assert "__retired_fields__" in str(deploy(new))
     assert deploy(old) is None

@@ -13,7 +13,7 @@ from .._wire import schema as pb
 from .._wire.codec import SALT_HEADER, TRACE_HEADER
 from .._wire.formats import FORMAT_HEADERS
 from .._wire.messages import duration, random_uuid
-from .._wire.names import ID_IN_USE_REASON, METHOD_HEADER, SEED_HEADER
+from .._wire.names import ID_IN_USE_REASON, METHOD_HEADER, NOTES_KEY, SEED_HEADER
 from .client import Client
 from .functions import Target, check_owner, is_own
 from .handle import Handle, chosen_id
@@ -37,8 +37,9 @@ def pack_input(function: Target, args: Sequence[object], kwargs: dict[str, Any])
         check_text(options["signal_id"], "the option signal_id", ID_BYTE_COUNT_MAX)
     arguments = function._rules.sorting.pack_arguments(function._parameters, args, kwargs, f"the input of {function.name}")
     try:
-        # Strict rules have read each value back, except for None and bytes, which only a method checks.
-        if not function._is_remote and (function._is_method or not function._is_strict):
+        # Strict rules have read each value back, except for None and bytes, which only a method checks. A conversion may drop a key.
+        is_converted = any(b'"hint":"converts"' in payload.metadata.get(NOTES_KEY, b"") for payload in arguments.payloads)
+        if not function._is_remote and (function._is_method or not function._is_strict or is_converted):
             read_input(function, function._rules, arguments)
     except Unfit as error:
         raise Unfit(f"{error}. Nothing was started: correct the arguments") from None

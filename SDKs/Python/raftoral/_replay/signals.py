@@ -174,7 +174,7 @@ class Signals:
         try:
             if not record:
                 run.check_encoded(signal.packed, f"the signal '{name}'")
-            return run.rules.unpack(signal.packed, hint, f"the signal '{name}'", run, f"signal {signal.id}")
+            return run.rules.unpack(signal.packed, hint, f"the signal '{name}'", run, f"signal {signal.id}", is_message=True)
         except Exception as error:  # noqa: BLE001
             # If earlier code has read the signal, it is the type that has changed.
             if not isinstance(error, Unfit) or record and not is_marked:

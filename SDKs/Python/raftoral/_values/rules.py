@@ -27,6 +27,7 @@ from .stored.notes import copy_of
 from .stored.pins import Pin
 from .stored.records import MISSING, forget_records
 from .stored.results import call_hint
+from .stored.sent_keys import check_sent_keys
 from .stored.serializers import BY_CLASS, RESERVED_NAMES, Serializer
 from .stored.shapes import ATOMS, MAPPINGS, SCALAR_KINDS, SEQUENCES, Foreign, Problem, SerializerFailed, TooDeep, ValidatorBug
 
@@ -128,7 +129,7 @@ class Rules(Format):
         declared = None if hint is UNKNOWN else ANY if hint is None or hint is type(None) else hint_of(hint)
         try:
             short = None if self.normalizes_fields else notes.write_short(value, declared, self.refuses_losses, self.sorts_sets)
-            stored = short or notes.write(value, declared, self.refuses_losses, self.sorts_sets, self.normalizes_fields)
+            stored = short or notes.write(value, declared, self.refuses_losses, self.sorts_sets, self.normalizes_fields, self.sees_all_attributes)
         except TooDeep as problem:
             raise NestedTooDeeply(f"{what} cannot be stored: {problem}. {problem.remedy}") from None
         except Problem as problem:
@@ -173,12 +174,14 @@ class Rules(Format):
         is_step: bool = False,
         is_state: bool = False,
         may_drop: bool = False,
+        is_message: bool = False,
     ) -> Any:
         """Raises `Unfit` for a wrong value, and another `UsageError` for a wrong hint or codec.
 
         With `is_own`, the hint is the one with which the value was written, unless the code has changed.
         Then, and in an object's own state, a class of another name has been renamed.
         Arguments, and what a run reads, must keep their set fields, unless `may_drop`.
+        With `is_message`, the value is an argument or a signal, and its first read must keep all keys.
         """
         metadata = payload.metadata
         if not self.has_notes and NOTES_KEY in metadata and notes.exceeds_format_1(metadata[NOTES_KEY]):
@@ -210,7 +213,8 @@ class Rules(Format):
             if (noted or declared.is_json) and (value := columns.read(text, noted, declared, self.refuses_losses)) is not MISSING:
                 return value
             try:
-                value, reader = notes.read(text, noted, declared, self.refuses_losses, is_own, self.checks_changes and (is_own or is_state))
+                takes_renames = self.checks_changes and (is_own or is_state)
+                value, reader = notes.read(text, noted, declared, self.refuses_losses, is_own, takes_renames, of_run.sees_all_attributes)
                 # The class of an input may be a caller's own, with laxer validators.
                 if reader.has_renamed and not (is_step or is_state) and _recorded(pins, key) is None:
                     notes.read(text, noted, declared, self.refuses_losses)
@@ -225,10 +229,13 @@ class Rules(Format):
             if self.checks_changes and is_own and reader.was_exact and reader.conversion_count:
                 notes.name_conversion(text, reader, declared)
                 raise Problem(f"was stored with other types than {declared} has now; keep the former ones")
+            # In a replay, the pin tells which keys the first read has dropped.
+            if (keeps_keys := is_message and of_run.keeps_sent_keys) and _recorded(pins, key) is None:
+                check_sent_keys(value, text, noted, declared)
             has_copy = is_step and (reader.was_exact or "accepted" in reader.notes)
             needs_copy = bool(reader.conversion_count or reader.has_validated) and not has_copy and declared.may_expire
             has_names = declared.records or declared.has_labels or self.checks_changes and declared.reorders_keys
-            may_lose = bool(reader.has_unknown and (pins or is_own) and not may_drop and of_run.keeps_set_fields)
+            may_lose = bool(reader.has_unknown and (pins or is_own) and not (may_drop or keeps_keys) and of_run.keeps_set_fields)
             if needs_copy or may_lose or (reader.conversion_count or reader.incomplete) and has_names:
                 pin = Pin(_recorded(pins, key), reader, self.checks_changes)
                 if needs_copy and pins and pin.is_first:
@@ -263,9 +270,9 @@ class Rules(Format):
         if pins and (content := pin.content()):
             pins.pin(key, plain.pack(content).payloads[0])
 
-    def unpack(self, packed: pb.Payloads, hint: Any, what: str, pins: Pins | None = None, key: str = "") -> Any:
+    def unpack(self, packed: pb.Payloads, hint: Any, what: str, pins: Pins | None = None, key: str = "", is_message: bool = False) -> Any:
         payloads = packed.payloads
-        return self.take(payloads[0], hint, what, pins, key) if payloads else None
+        return self.take(payloads[0], hint, what, pins, key, is_message=is_message) if payloads else None
 
     def step_result(self, step_id: str, packed: pb.Payloads, hint: Any, pins: Pins | None = None) -> Any:
         """The error of a result that does not fit names the step for the diagnosis."""
@@ -282,7 +289,7 @@ class Rules(Format):
         payloads = packed.payloads[:]
         if len(payloads) != len(parameters.positional) or parameters.has_names:
             parameters.signature.bind(*payloads)
-        return [self.take(one, parameters.hint(index), what, pins, f"{key} {index}", True) for index, one in enumerate(payloads)]
+        return [self.take(one, parameters.hint(index), what, pins, f"{key} {index}", True, is_message=True) for index, one in enumerate(payloads)]
 
     def unpack_call(
         self, parameters: Parameters, packed: pb.Payloads, what: str, pins: Pins | None = None, key: str = ""
@@ -298,7 +305,7 @@ class Rules(Format):
         count = len(payloads) - len(names)
         parameters.signature.bind(*payloads[:count], **dict.fromkeys(names))
         hints = [*map(parameters.hint, range(count)), *map(parameters.hint_by_name, names)]
-        read = [self.take(one, hints[index], what, pins, f"{key} {index}", True) for index, one in enumerate(payloads)]
+        read = [self.take(one, hints[index], what, pins, f"{key} {index}", True, is_message=True) for index, one in enumerate(payloads)]
         return read[:count], dict(zip(names, read[count:], strict=True))
 
 

@@ -104,6 +104,10 @@ class Format:
         self.pauses_on_misuse = since_4
         # A wait for a signal times out as usual after a cancellation, also before Python 3.11.3.
         self.times_out_after_cancellation = since_4
+        # An input, a signal or an update does not fit a type that would drop one of its keys. For these, it replaces `keeps_set_fields`.
+        self.keeps_sent_keys = since_4 and is_strict
+        # Slots and other attributes beside the fields count as parts of a value, and a model knows which extra fields it was given.
+        self.sees_all_attributes = since_4
 
         # These are all that the option `strict` decides: values that lose a part, and repeated steps without ids.
         self.refuses_losses = is_strict

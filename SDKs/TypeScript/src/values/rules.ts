@@ -11,7 +11,7 @@ import { type Default, Defaults, type Unset } from "./defaults";
 import { type Form, ownBuffer, type Place, parse, type Serializer } from "./forms";
 import { type Path, pathText } from "./paths";
 import { gapsOf, type Pin, Pinning } from "./pins";
-import { Writer } from "./writer";
+import { missedSerializer, Writer } from "./writer";
 
 /** A run's record of what its reads have drawn. `key` names a stored value. */
 export interface Pins {
@@ -129,11 +129,14 @@ export class Rules extends Format {
 
   private put(value: unknown, what: string): Payload {
     if (value === undefined) return put(value);
-    if (types.isUint8Array(value) && !this.serializers.some(({ type }) => value instanceof type)) {
+    const isSerialized = (bytes: object): unknown =>
+      this.serializers.some(({ type }) => bytes instanceof type) ||
+      (this.findsAllLosses && missedSerializer(bytes, this.serializers));
+    if (types.isUint8Array(value) && !isSerialized(value)) {
       const payload = BINARY(Buffer.from(value));
       return Buffer.isBuffer(value) ? payload : withNotes(payload, { forms: [[[], "Uint8Array"]] });
     }
-    const writer = new Writer(this.keepsTypes ? this.serializers : undefined);
+    const writer = new Writer(this.keepsTypes ? this.serializers : undefined, this.findsAllLosses);
     let payload: Payload;
     try {
       payload = JSON_PLAIN(bytesOf(writer.write(value)));

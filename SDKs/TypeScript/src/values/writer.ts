@@ -33,6 +33,20 @@ function continues([place, kind, name]: Form, next: Form, depth: number): boolea
   });
 }
 
+/**
+ * The serializer of a class with the name of one of the value's own. A module is loaded twice after a hot reload, or as ESM and
+ * CommonJS, and `instanceof` then fails. `toJSON` would hide that, although the code expects an instance.
+ */
+export function missedSerializer(value: object, serializers: readonly Serializer[] = []): Serializer | undefined {
+  if (!serializers.length) return undefined;
+  for (let prototype = Object.getPrototypeOf(value); prototype; prototype = Object.getPrototypeOf(prototype)) {
+    const name: unknown = prototype.constructor?.name;
+    const found = serializers.find(({ type }) => name && type.name === name);
+    if (found) return found;
+  }
+  return undefined;
+}
+
 /** Its walk copies only the parts that `JSON.stringify` cannot take as they are. */
 export class Writer {
   readonly forms: Form[] = [];
@@ -49,8 +63,11 @@ export class Writer {
   private bufferByteCount = 0;
   private hasBigint = false;
 
-  /** Without `serializers`, it writes only the forms that release 0.6 reads. */
-  constructor(private readonly serializers?: readonly Serializer[]) {}
+  /** Without `serializers`, it writes only the forms that release 0.6 reads. `findsAllLosses` is that of the format. */
+  constructor(
+    private readonly serializers?: readonly Serializer[],
+    private readonly findsAllLosses = false,
+  ) {}
 
   write(value: unknown): string {
     const marked = JSON.stringify(this.dataOf(value)) ?? "null";
@@ -122,7 +139,14 @@ export class Writer {
       this.instances.push({ value, dumped, path: this.path.slice() });
       return this.form(data, "type", serializer.name);
     }
+    const missed = this.findsAllLosses ? missedSerializer(value, serializers) : undefined;
+    if (missed) {
+      const reason = `is of another class ${missed.type.name} than that of the serializer '${missed.name}'`;
+      this.lose(reason, "Load the module of that class only once, or give this class a serializer, too");
+    }
     if (types.isDate(value)) {
+      const [key] = this.findsAllLosses ? Object.keys(value) : [];
+      if (key !== undefined) this.lose("is a property of a Date, and is not stored", undefined, key);
       if (Number.isNaN(value.getTime())) this.lose("is an invalid Date, and comes back as null", "Store null, or a valid date");
       else if (!serializers) this.form(value, "Date");
       else return this.form(this.builtIn(value, "Date").toISOString(), "Date");

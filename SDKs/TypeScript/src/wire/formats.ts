@@ -86,6 +86,8 @@ export class Format {
   readonly hasExactIntegers = this.number >= 4;
   /** A step that throws `UsageError` pauses at once. Without this, that is its final failure. */
   readonly pausesOnMisuse = this.number >= 4;
+  /** It counts as a loss if a second copy of a class misses its serializer, or if a `Date` has a property. */
+  readonly findsAllLosses = this.number >= 4;
 
   /** A value that would lose a part is refused. */
   readonly refusesLosses = this.isStrict;

@@ -203,6 +203,7 @@ class Columns:
     def write_records(self, column: Column, member: Hint, place: int) -> Written:
         record, writer = member.record, self.writer
         assert record
+        _require(not record.spare_slots)
         names = tuple(record.fields)
         if hasattr(column[0], "__dict__"):
             rows: Column = list(map(attrgetter("__dict__"), column))

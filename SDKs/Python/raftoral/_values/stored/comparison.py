@@ -4,6 +4,7 @@ import contextlib
 import functools
 import inspect
 import itertools
+import math
 from collections import defaultdict, deque
 from collections.abc import Container, Iterable, Iterator
 from datetime import date, datetime, time
@@ -13,7 +14,7 @@ from typing import Any
 from uuid import UUID
 
 from .hints import hint_of
-from .records import MISSING, Record, generic_origin, lineage, record_of
+from .records import MISSING, Record, generic_origin, lineage, record_of, slots_of
 from .serializers import serializer_of
 from .shapes import (
     ATOMS,
@@ -51,6 +52,34 @@ def _state(record: Record, value: Any) -> dict[str, Any]:
     return {name: getattr(value, name, MISSING) for name in (*record.fields, *kept)}
 
 
+def _attributes(value: object) -> dict[str, Any]:
+    """What an instance holds in its slots and its `__dict__`, but for fields and caches."""
+    cls, held = type(value), dict(getattr(value, "__dict__", {}))
+    record = record_of(cls)
+    if record and record.is_model:
+        # Libraries keep their bookkeeping under undeclared private names, as SQLAlchemy and OpenAI's client do.
+        held = {} if record.is_table else {name: item for name, item in held.items() if not name.startswith("_")}
+    for name, slot in slots_of(cls).items():  # type: ignore[arg-type]
+        with contextlib.suppress(AttributeError):
+            held[name] = slot.__get__(value)
+    names = [name for name in held if not (record and name in record.fields or name.startswith(("__", "_attrs_")))]
+    return {name: held[name] for name in names if not isinstance(inspect.getattr_static(cls, name, None), functools.cached_property)}
+
+
+def _is_same(one: Any, other: Any) -> bool:
+    return bool(one == other or isinstance(one, float) and isinstance(other, float) and math.isnan(one) and math.isnan(other))
+
+
+def _check_attributes(value: object, read: object) -> None:
+    """Neither the fields of a record nor the items of a subclass of `list` or `str` include these, and equality ignores them."""
+    is_subclass = isinstance(value, (dict, *_BARE, *_COLLECTIONS)) and type(value) not in _STANDARD and not isinstance(value, Enum)
+    if (is_subclass or record_of(type(value))) and (held := _attributes(value)):
+        kept = _attributes(read)
+        for name, item in held.items():
+            if type(item) is not type(kept.get(name, MISSING)) or not _is_same(item, kept[name]):
+                raise NotStored("is not stored", name)
+
+
 def _zone(value: datetime | time) -> object:
     """Fixed offsets of different libraries are alike."""
     return value.tzinfo if has_zone_rules(value) else value.utcoffset()
@@ -67,33 +96,35 @@ def _other_type(cls: type, other: type) -> Problem:
     return problem
 
 
-def compare(value: Any, read: Any, converted: Container[object], is_strict: bool) -> None:
-    """Raises the first loss. `converted` is the reader's: what the hint has asked for is no loss."""
+def compare(value: Any, read: Any, converted: Container[object], is_strict: bool, sees_all: bool = False) -> None:
+    """Raises the first loss. `converted` is the reader's: what the hint has asked for is no loss. `sees_all` includes all attributes."""
     cls, other = type(value), type(read)
     if cls is other and cls in _SIMPLE and value == read:
         return
     if read is not MISSING and serializer_of(cls):
         if cls is not other and lineage(generic_origin(cls))[0] in converted:
             raise _other_type(cls, other)
-        _compare_exactly(value, read)
+        _compare_exactly(value, read, sees_all)
         return
     if cls is not other and generic_origin(cls) is not generic_origin(other):
         if read is MISSING:
             raise NotStored("is not stored")
         if isinstance(value, Iterator) or is_plain(value) and read is not None or cls in (dict, *_COLLECTIONS) and id(read) in converted:
             return
-        is_equal = other in _BARE and isinstance(bare := unboxed(value), _BARE) and bare == read
+        is_equal = other in _BARE and isinstance(bare := unboxed(value), _BARE) and _is_same(bare, read)
         # A subclass such as Jinja's `Markup` is equal to its text, and behaves otherwise.
         if is_equal and (lineage(generic_origin(cls))[0] in converted if isinstance(value, Enum) else type(bare) in _BARE):
             return
         # Only a hint gives a strict reader another container.
         if not (is_strict and cls in _COLLECTIONS and other in _COLLECTIONS):
             raise _other_type(cls, other)
+    if sees_all and cls not in _STANDARD:
+        _check_attributes(value, read)
     for key, part, read_part in _parts(value, read, converted):
         if ((kind := type(part)) in ATOMS or kind in _SIMPLE and kind is type(read_part)) and part == read_part:
             continue
         try:
-            compare(part, read_part, converted, is_strict)
+            compare(part, read_part, converted, is_strict, sees_all)
         except Problem as problem:
             raise problem.within(DictKey(part) if key is DictKey else key) from None
 
@@ -146,7 +177,7 @@ def _exact_parts(value: Any, read: Any) -> Iterable[tuple[object, Any, Any]]:
     return [*((name, item, read_held.get(name, MISSING)) for name, item in _held(value).items()), *items]
 
 
-def _compare_exactly(value: Any, read: Any) -> None:
+def _compare_exactly(value: Any, read: Any, sees_all: bool) -> None:
     """No hint reaches into the value of a serializer, so nothing within it counts as converted."""
     if value is read:
         return
@@ -155,6 +186,8 @@ def _compare_exactly(value: Any, read: Any) -> None:
     if (cls := type(value)) is not (other := type(read)) and generic_origin(cls) is not generic_origin(other):
         raise Unequal(f"is of the type {cls.__name__}, and comes back from the serializer as {other.__name__}")
     try:
+        if sees_all and not serializer_of(cls):
+            _check_attributes(value, read)
         parts = _exact_parts(value, read)
     except Problem as problem:
         if problem.remedy in (Problem.remedy, NotStored.remedy):
@@ -162,7 +195,7 @@ def _compare_exactly(value: Any, read: Any) -> None:
         raise
     for key, part, read_part in parts:
         try:
-            _compare_exactly(part, read_part)
+            _compare_exactly(part, read_part, sees_all)
         except Problem as problem:
             raise problem.within(DictKey(part) if key is DictKey else key) from None
 
@@ -173,7 +206,7 @@ def _parts(value: Any, read: Any, converted: Container[object]) -> Iterable[tupl
         if record.is_table and (absent := [name for name in record.fields if state[name] is MISSING]):
             raise Problem("is not loaded; refresh the row after its commit", absent[0])
         for name in record.unstored_names(state):
-            if type(state[name]) is not type(kept := read_state.get(name, MISSING)) or state[name] != kept:
+            if type(state[name]) is not type(kept := read_state.get(name, MISSING)) or not _is_same(state[name], kept):
                 raise NotStored("is not stored", name)
         return zip(state, state.values(), map(read_state.get, state, itertools.repeat(MISSING)), strict=True)
     if id(read) in converted or isinstance(value, Iterator):

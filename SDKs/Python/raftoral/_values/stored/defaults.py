@@ -55,6 +55,8 @@ class Shaped(dict[str, Any]):
     table: Sequence[Shape]
     shapes: dict[str, int]
     class_name = ""
+    # The fields of the keys of a record. An enclosing model of the writer may have respelled them.
+    names: dict[str, str]
     # The fingerprints with which fields are unset. A mapping has None.
     defaults: dict[str, str | None] | None = None
 
@@ -65,8 +67,8 @@ def is_unset(data: dict[str, Any], key: str) -> bool:
     return default == _fingerprint(data[key], data.table, data.shapes[key])
 
 
-def shaped(text: bytes, noted: bytes) -> Any:
-    """Parses data whose notes a reader has accepted."""
+def shaped(text: bytes, noted: bytes, custom_ids: set[int] | None = None) -> Any:
+    """Parses data whose notes a reader has accepted. `custom_ids` gets the ids of the parts whose form a serializer has chosen."""
     notes = from_json(noted) if noted else {}
     table, defaults = notes.get("shapes", ()), notes.get("defaults", {})
 
@@ -74,6 +76,8 @@ def shaped(text: bytes, noted: bytes) -> Any:
         if index == PLAIN:
             return data
         kind, *details = table[index]
+        if custom_ids is not None and (kind in ("custom", "serialized") or kind == "object" and details[1] == PLAIN):
+            custom_ids.add(id(data))
         if kind in ("inexact", "normalized", "object", "root"):
             return walk(data, details[1][0] if kind == "root" else details[kind == "object"])
         if kind in SEQUENCES:
@@ -86,7 +90,8 @@ def shaped(text: bytes, noted: bytes) -> Any:
         if kind == "record":
             entries.class_name = table[details[0]][1]
             knows_given, prints = defaults.get(entries.class_name, (False, {}))
-            names = enumerate(zip(data, details[3:] or data, strict=True))
+            entries.names = dict(zip(data, details[3:] or data, strict=True))
+            names = enumerate(entries.names.items())
             entries.defaults = {key: prints.get(name) for at, (key, name) in names if not knows_given or at in details[2]}
         return entries
 

@@ -224,7 +224,7 @@ class Hint:
         """Whether it names only JSON's types, so that pydantic reads what fits it as that was written."""
         return all(one.is_any or one.cls in JSON_TYPES for hint in self._reachable() for one in hint.members)
 
-    def _schemas(self) -> Iterator[dict[str, Any]]:
+    def schemas(self) -> Iterator[dict[str, Any]]:
         """The dictionaries within its schema of pydantic-core, but for those that describe serializers."""
         waiting, seen = [self.adapter.core_schema] if self.adapter else [], set()
         for part in waiting:
@@ -243,16 +243,16 @@ class Hint:
             held = (inspect.getattr_static(self.cls, name, None) for name in record.fields)
             has_descriptor = any(inspect.isdatadescriptor(one) and not inspect.ismemberdescriptor(one) for one in held)
             return not has_descriptor and (record.is_struct or self.cls.__new__ is object.__new__)
-        settings = {str(key) for part in self._schemas() for key in part if part[key]} - {"serialization_alias"}
+        settings = {str(key) for part in self.schemas() for key in part if part[key]} - {"serialization_alias"}
         is_custom = any(key.startswith(("serializ", "ser_json", "json_encoders")) for key in settings)
-        is_custom |= any(part.get("type") == "json" for part in self._schemas())
+        is_custom |= any(part.get("type") == "json" for part in self.schemas())
         has_own_state = record.is_model and self.cls.__setstate__.__module__ != "pydantic.main"
         return self.adapter is not None and not (is_custom or has_own_state or record.excluded or record.output_aliases)
 
     @functools.cached_property
     def may_expire(self) -> bool:
         """Whether its validation reads the clock, or runs the user's code, which may do so."""
-        for part in self._schemas():
+        for part in self.schemas():
             module = getattr(function := part.get("function"), "__module__", None) or ""
             if callable(function) and not module.startswith("pydantic.") or any(map(part.get, ("now_op", "post_init", "custom_init"))):
                 return True

@@ -94,7 +94,9 @@ def write_short(value: object, hint: Hint | None, is_strict: bool, sorts_sets: b
     return Stored(text, noted(tuple(writer.table), root, tuple(writer.classes.values()), hint))
 
 
-def write(value: object, hint: Hint | None, is_strict: bool, sorts_sets: bool = False, normalizes: bool = False) -> Stored:
+def write(
+    value: object, hint: Hint | None, is_strict: bool, sorts_sets: bool = False, normalizes: bool = False, sees_all: bool = False
+) -> Stored:
     """Writes a value, and reads it again to find its loss. Without a hint, the reader is taken to name the value's classes."""
     if is_plain(value):
         text = to_json(value)
@@ -116,10 +118,10 @@ def write(value: object, hint: Hint | None, is_strict: bool, sorts_sets: bool = 
             attempt["hint"] = "exact"
         elif hint and hint.may_expire and (accepted := copy_of(read, text, hint, is_strict)):
             attempt["accepted"] = accepted
-        loss = _loss(value, read, reader)
+        loss = _loss(value, read, reader, sees_all)
         # A set that a hint turns into a list is compared in its own order. An iterator cannot be written twice.
         if loss and sorts_sets and not any(shape[0] == "Iterator" for shape in writer.table):
-            loss = write(value, hint, is_strict).loss
+            loss = write(value, hint, is_strict, sees_all=sees_all).loss
         return Stored(text, to_json(attempt), loss)
     return Stored(text, to_json(notes), loss)
 
@@ -143,9 +145,9 @@ def _needs_no_notes(text: bytes, hint: Hint) -> bool:
     return again[0] == text if (again := columns.write(found, ANY, False)) else is_plain(found) and to_json(found) == text
 
 
-def _loss(value: object, read: object, reader: Reader) -> Problem | None:
+def _loss(value: object, read: object, reader: Reader, sees_all: bool) -> Problem | None:
     try:
-        compare(value, read, reader.converted, reader.is_strict)
+        compare(value, read, reader.converted, reader.is_strict, sees_all)
     except Problem as problem:
         return problem
     except Exception as error:  # noqa: BLE001
@@ -239,7 +241,9 @@ def name_conversion(text: bytes, reader: Reader, hint: Hint) -> None:
     _read(exact, from_json(text), reader.notes.get("root", PLAIN), hint)
 
 
-def read(text: bytes, noted: bytes, hint: Hint, is_strict: bool, is_own: bool = False, takes_renames: bool = False) -> tuple[Any, Reader]:
+def read(
+    text: bytes, noted: bytes, hint: Hint, is_strict: bool, is_own: bool = False, takes_renames: bool = False, marks_extras: bool = True
+) -> tuple[Any, Reader]:
     if not noted and not hint.is_any and hint.reads_json:
         reader = Reader({}, is_strict)
         try:
@@ -252,6 +256,7 @@ def read(text: bytes, noted: bytes, hint: Hint, is_strict: bool, is_own: bool = 
         if not is_own:
             notes.pop("hint", None)
         (reader := Reader(notes, is_strict)).takes_renames = takes_renames
+        reader.marks_extras = marks_extras
     except Exception as error:
         raise _malformed(error) from error
     return _read(reader, data, notes.get("root", PLAIN), hint), reader

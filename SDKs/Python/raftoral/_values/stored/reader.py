@@ -55,6 +55,8 @@ class Reader:
         self.is_strict = is_strict
         # The only class of a hint is the stored one, whatever its name.
         self.takes_renames = self.has_renamed = False
+        # The extra fields of a model are among its `model_fields_set`, as after a validation.
+        self.marks_extras = True
         # A writer that does not know the reader's hint checks with the value's own classes.
         self.classes = classes
         # Within a model, constraints have been checked.
@@ -393,6 +395,8 @@ class Reader:
         if is_trusted and entries.inexact and hint.may_normalize:
             self.restore(entries, data, hint)
         value = build(hint, data, entries, is_trusted, self.is_loose)
+        if record.allows_extras and self.marks_extras:
+            record.given_names(value).update(record.extras(value).keys() & stored.keys())
         if record.is_model and unset:
             keys = list(stored)
             record.given_names(value).difference_update(record.name_of.get(keys[at], keys[at]) for at in unset)

@@ -4,6 +4,7 @@ import dataclasses
 import functools
 import pathlib
 import sys
+import types
 import typing
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Annotated, Any, NamedTuple
@@ -81,6 +82,15 @@ def lineage(cls: type) -> tuple[str, ...]:
     return tuple(dict.fromkeys(f"{_module_name(one)}:{one.__qualname__}" for one in map(generic_origin, (cls, *bases))))
 
 
+@functools.lru_cache(maxsize=CACHED_TYPE_COUNT_MAX)
+def slots_of(cls: type) -> dict[str, Any]:
+    """The descriptors of the slots by name, without those in which libraries keep their caches and bookkeeping."""
+    # Attrs gives a class `__getattr__` when it turns cached properties into slots. Any other slot of that class is a field.
+    bases = [vars(base) for base in cls.__mro__ if "__slots__" in vars(base) and not vars(base).keys() >= {"__attrs_attrs__", "__getattr__"}]
+    slots = {name: one for base in reversed(bases) for name, one in base.items() if isinstance(one, types.MemberDescriptorType)}
+    return {name: one for name, one in slots.items() if not name.startswith(("__", "_attrs_"))}
+
+
 def short_name(name: str) -> str:
     return name.replace(":", ".").rpartition(".")[2]
 
@@ -143,6 +153,11 @@ class Record:
         return {name: self.qualified(name) for name in names - self.fields.keys() if name[0] != "_"}
 
     @functools.cached_property
+    def spare_slots(self) -> list[str]:
+        """The slots that are no fields."""
+        return [name for name in slots_of(self.cls) if name not in self.fields]
+
+    @functools.cached_property
     def whole_validators(self) -> list[Any]:
         """Pydantic's model validators that get an instance."""
         declared = getattr(getattr(self.cls, "__pydantic_decorators__", None), "model_validators", {})
@@ -176,7 +191,8 @@ class Record:
 
     def given_names(self, value: Any) -> set[str]:
         """The fields that `exclude_unset` keeps. A row from a database may not know them."""
-        return getattr(value, "__pydantic_fields_set__", None) or set()
+        given: set[str] | None = getattr(value, "__pydantic_fields_set__", None)
+        return set() if given is None else given
 
     def assign(self, value: Any, name: str, item: object) -> None:
         """Sets a field without validation, also of a frozen instance."""

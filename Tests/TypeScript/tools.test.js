@@ -46,6 +46,26 @@ test("the helper skips time and replaces steps, and schemas guard the run", asyn
   equal(await handle.result(), [4, "fake"]);
 });
 
+test("an unused replacement fails a test only if a step has run for real", async () => {
+  const app = new App("tools");
+  const buy = app.function("buy", (ctx) => ctx.now().then(() => ctx.step("charge", () => "real")));
+  const play = async (steps) => {
+    const environment = await serve(app, { steps });
+    await (await buy.start()).result().finally(environment.close);
+  };
+  await play({ charge: () => "fake", refund: () => {} });
+  await rejects(play({ pay: () => "fake" }), /\["pay"\] were never used, while the steps \["charge"\] ran/);
+});
+
+test("a step that pauses throws its last error", async (t) => {
+  const send = ({ number }) => Promise.reject(new RangeError(`attempt ${number}`));
+  const ship = async (ctx) => {
+    await ctx.step("optional", send, { attempts: 1, onMaxAttempts: "fail" }).catch(String);
+    await ctx.step("send", send, { attempts: 3 });
+  };
+  await rejects((await served(t, ship)).run(), { name: "RangeError", message: "attempt 3" });
+});
+
 for (const [body, message] of [
   [async () => new Date(), /ctx.now/],
   [async () => Date.now(), /tools.test.js:\d+, the function reads the clock/],
@@ -116,7 +136,7 @@ test("a delay that is no duration leaves the usual backoff", async (t) => {
 test("the helper skips through a pause to the next deadline", async (t) => {
   const ship = (ctx) => ctx.step("ship", () => Promise.reject(new Error("no carrier")), { attempts: 3 });
   const body = (ctx, span) => (span ? ctx.race([ship(ctx), ctx.sleep(span)]) : ship(ctx));
-  const { run } = await served(t, body, { logger: { ...console, warn() {} } });
+  const { run } = await served(t, body, { allowPauses: true, logger: { ...console, warn() {} } });
   equal(await run("3d"), undefined);
   await rejects(run(), { type: "TimedOut" });
 });

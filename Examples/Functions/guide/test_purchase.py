@@ -9,10 +9,11 @@ import raftoral
 from raftoral.testing import BlockingEnvironment, serve, serve_blocking
 
 from .messages import app, purchase
+from .steps import charge
 
 
 def test_an_approved_purchase_is_charged(durable: Callable[..., BlockingEnvironment]) -> None:
-    client = durable(app, steps={"charge": lambda cents: "test receipt"})
+    client = durable(app, steps={charge: lambda cents: "test receipt"})
     run = client.start(purchase, 900)
     run.signal("approval", True)
     assert run.result() == "test receipt"

@@ -1,11 +1,11 @@
 """Tests of durable functions, on a server that skips time.
 
     def test_an_order_expires(durable):
-        client = durable(app, steps={"charge": lambda order: "receipt"})
+        client = durable(app, steps={charge: lambda order: "receipt"})
         assert client.start(buy, order).result() == "expired"
 
 Every workflow task replays its run, and compares the arguments of steps with those of the former replay. A mistake in a function
-is raised at once, instead of leaving its run to wait for a fix.
+is raised at once, instead of leaving its run to wait for a fix. So is the last error of a step that pauses.
 """
 
 import asyncio
@@ -21,6 +21,7 @@ from typing import Any, Self, Unpack
 from ._app import App
 from ._client.blocking import BlockingClient
 from ._errors import UsageError
+from ._testing import replacements
 from ._testing.histories import replay_file
 from ._testing.redirects import Redirect
 from ._testing.server import program
@@ -35,7 +36,8 @@ from ._wire.stores import Location
 from ._worker.worker import ServeOptions
 
 __all__ = ["BlockingEnvironment", "Environment", "replay", "serve", "serve_blocking"]
-Replacements = Mapping[str, Callable[..., Any]] | None
+# The keys are names or functions. A mapping is invariant in its keys, so a union would refuse a `dict[str, ...]`.
+Replacements = Mapping[Any, Callable[..., Any]] | None
 # This retention keeps all runs.
 _RETENTION = {"seconds": 876_000 * 3_600}
 
@@ -111,9 +113,12 @@ async def _own_namespace(settings: Settings) -> AsyncIterator[str]:
 
 @contextlib.asynccontextmanager
 async def serve(
-    app: App, *others: App, steps: Replacements = None, redirect_all: bool = True, **options: Unpack[ServeOptions]
+    app: App, *others: App, steps: Replacements = None, redirect_all: bool = True, allow_pauses: bool = False, **options: Unpack[ServeOptions]
 ) -> AsyncIterator[Environment]:
-    """Starts a test server, and serves the apps. `steps` maps the names of steps or their functions to mocks.
+    """Starts a test server, and serves the apps. `steps` maps the functions or the names of steps to their replacements.
+
+    The block raises `UsageError` at its end if a replacement was never used while a step ran for real.
+    A step that uses up its attempts and pauses raises its last error in the test, unless `allow_pauses` is true.
 
     Meanwhile, all connections of the apps lead to this server. With `redirect_all=False`, one that names an address keeps it.
     """
@@ -127,23 +132,25 @@ async def serve(
         elif "namespace" not in options:
             given["namespace"] = await stack.enter_async_context(_own_namespace(Settings(address, given)))
         mistake: asyncio.Future[BaseException] = asyncio.get_running_loop().create_future()
+        replaced = replacements.Replacements(steps or {})
         for one in *others, app:
             client = StrictClient(Settings(address, given), mistake)
             await stack.enter_async_context(one._open(client))
-            await stack.enter_async_context(Redirect(one, client, given, steps or {}, redirect_all).running())
+            await stack.enter_async_context(Redirect(one, client, given, replaced, redirect_all, allow_pauses).running())
         yield Environment(client, address)
         if mistake.done() and not hasattr(mistake.result(), "_was_raised"):
             raise mistake.result()
+        replaced.check()
 
 
 def serve_blocking(
-    app: App, *others: App, steps: Replacements = None, redirect_all: bool = True, **options: Unpack[ServeOptions]
+    app: App, *others: App, steps: Replacements = None, redirect_all: bool = True, allow_pauses: bool = False, **options: Unpack[ServeOptions]
 ) -> BlockingEnvironment:
     """Like `serve`, for a test without an event loop. Use it in a `with` block."""
 
     @contextlib.asynccontextmanager
     async def connect() -> AsyncIterator[StrictClient]:
-        async with serve(app, *others, steps=steps, redirect_all=redirect_all, **options) as environment:
+        async with serve(app, *others, steps=steps, redirect_all=redirect_all, allow_pauses=allow_pauses, **options) as environment:
             yield environment._client
 
     environment = BlockingEnvironment(connect)

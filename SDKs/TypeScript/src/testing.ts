@@ -1,5 +1,5 @@
 // Tests of durable functions, on a server that skips time. Every workflow task replays its run. A mistake in a function is thrown
-// at once, instead of leaving its run to wait for a fix.
+// at once, instead of leaving its run to wait for a fix. So is the last error of a step that pauses.
 
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -12,6 +12,7 @@ import { disposable } from "./client/disposable";
 import { UsageError } from "./errors";
 import type { Codec, Duration, ServeOptions, Store } from "./options";
 import { replayFile } from "./testing/histories";
+import { Replacements } from "./testing/replacements";
 import { Mistakes, StrictClient, StrictWorker } from "./testing/strict";
 import type { Connection, StepBody } from "./types";
 import { duration } from "./wire/durations";
@@ -55,21 +56,26 @@ async function registerNamespace(settings: Settings, closers: (() => unknown)[])
 }
 
 /**
- * Starts a test server, and serves the apps. `steps` maps step names to mocks.
+ * Starts a test server, and serves the apps. `steps` maps step names to their replacements.
+ *
+ * `close` throws `UsageError` if a replacement was never used while a step ran for real.
+ * A step that uses up its attempts and pauses throws its last error in the test, unless `allowPauses` is true.
  *
  * Meanwhile, all connections of the apps lead to this server. With `redirectAll: false`, one that names an address keeps it.
  */
 export async function serve(
   apps: App | readonly [App, ...App[]],
-  options: ServeOptions & { steps?: Record<string, StepBody>; redirectAll?: boolean } = {},
+  options: ServeOptions & { steps?: Record<string, StepBody>; redirectAll?: boolean; allowPauses?: boolean } = {},
 ): Promise<Environment> {
-  checkNames(options, [...SERVE_OPTIONS, "steps", "redirectAll"]);
+  checkNames(options, [...SERVE_OPTIONS, "steps", "redirectAll", "allowPauses"]);
   // The variables of a real cluster must not reach a test.
   const given = { namespace: "default", tls: false, token: "", tokenFile: "", cache: 0, grace: 0, ...options };
   const [mistakes, clients, closers]: [Mistakes, StrictClient[], (() => unknown)[]] = [new Mistakes(), [], []];
+  const replacements = new Replacements(options.steps);
   const close = async (): Promise<void> => {
     while (closers.length) await closers.pop()?.();
     mistakes.throwUnseen();
+    replacements.check();
   };
   try {
     const address = process.env.RAFTORAL_TEST_SERVER || (await startServer(given.namespace, closers));
@@ -82,7 +88,7 @@ export async function serve(
       (options.redirectAll !== false || !hasAddress) && !isDeepStrictEqual(addresses, clients[0].settings.addresses);
     for (const app of [apps].flat()) {
       clients.unshift(new StrictClient(new Settings(address, given), mistakes));
-      connections.unshift(await app.open(clients[0], new StrictWorker(app, clients[0], given)));
+      connections.unshift(await app.open(clients[0], new StrictWorker(app, clients[0], given, replacements)));
       const test = { client: clients[0], connection: connections[0], takes };
       app.tests.add(test);
       closers.push(() => app.tests.delete(test), connections[0].close);

@@ -77,6 +77,9 @@ extension RunExecution {
             if let record = deliverEarly(checkpoint) { return record }
             propose(.checkpoint(checkpoint), at: position)
             guard let exhaustion = outcome.exhaustion else { return nil }
+            if exhaustion.onMaxAttempts == OnMaxAttempts.pause.rawValue {
+                runtime.onPause?(run.workflowID, claim.key, outcome.failure)
+            }
             last = StepOutcome(failure: outcome.failure, attempt: outcome.attempt)
             errorType = exhaustion.errorType
             claim.mayHaveBegun = false

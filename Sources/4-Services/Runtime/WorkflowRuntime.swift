@@ -81,6 +81,8 @@ public final class WorkflowRuntime {
     var checksEndedRun = false
     /// Hears of each value that the code hands to others, and of what it is for. Only tests listen.
     var onValue: ((RunExecution, Any, _ title: String) -> Void)?
+    /// Hears of each step that is about to pause. Only tests listen.
+    package var onPause: ((_ workflowID: String, _ step: String, _ failure: String) -> Void)?
     /// Only a test cluster has one.
     package private(set) var probe: ReplayProbe?
     /// Executions that are paused, or wait for other runs. They hold no slot, because other runs may need it.

@@ -1,7 +1,7 @@
 import Raftoral
 import RaftoralBase
 
-/// Fails a test whose workflow code differs in a replay.
+/// Fails a test whose workflow code differs in a replay, or whose step pauses.
 final class ReplayVerdict: Sendable {
     /// For the replays that are under way when the test ends.
     private static let patience = Duration.seconds(30)
@@ -9,17 +9,20 @@ final class ReplayVerdict: Sendable {
     private let node: RunningNode
     private let lock = Lock()
     // Guarded by the lock.
-    nonisolated(unsafe) private var mistake: ReplayDiverged?
+    nonisolated(unsafe) private var mistake: (any Error)?
     nonisolated(unsafe) private var shutdown: Task<Void, Never>?
 
     init(of node: RunningNode) { self.node = node }
 
     /// Runs the test, and shuts the node down. A mistake counts before the test's own error, which it may have caused.
-    func judge<Output>(_ test: () async throws -> Output) async -> Result<Output, any Error> {
+    func judge<Output>(allowsPauses: Bool, _ test: () async throws -> Output) async -> Result<Output, any Error> {
         let outcome: Result<Output, any Error>
         do {
             try await node.call { node in
                 node.workflows.probeReplays { self.fail(ReplayDiverged(workflowID: $0, reason: $1)) }
+                if !allowsPauses {
+                    node.workflows.watchPauses { self.fail(StepPaused(workflowID: $0, step: $1, failure: $2)) }
+                }
             }
             outcome = .success(try await test())
         } catch { outcome = .failure(error) }
@@ -48,7 +51,7 @@ final class ReplayVerdict: Sendable {
     }
 
     /// The end of the node also ends the test's wait for a result.
-    private func fail(_ found: ReplayDiverged) {
+    private func fail(_ found: any Error) {
         lock.withLock { mistake = mistake ?? found }
         shutDown()
     }

@@ -19,24 +19,32 @@ import RaftoralTelemetry
 ///
 /// The cluster replays each run after every step. If the code then differs, as `Date()`, `UUID()` or a loop over a `Dictionary` make
 /// it, the cluster stops, and this function throws `ReplayDiverged`.
+///
+/// - Parameters:
+///   - steps: run in place of the bodies of the steps with these names. If one is never used while another step runs for real, this
+///     function throws `UnusedReplacements`.
+///   - allowsPauses: lets steps pause. Otherwise the first pause stops the cluster, and this function throws `StepPaused`.
 public func withTestCluster<Output: Sendable>(
     _ workflows: any Workflow..., codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil,
-    middleware: [any StepMiddleware] = [], steps: [String: StepReplacement] = [:],
+    middleware: [any StepMiddleware] = [], steps: [String: StepReplacement] = [:], allowsPauses: Bool = false,
     body: (_ cluster: RunningNode, _ time: TestTime) async throws -> Output
 ) async throws -> Output {
-    try await withTestCluster(
+    let attempted = AttemptedSteps()
+    let output = try await withTestCluster(
         registering: { registry in
             registry.codec = codec
             registry.store = store
-            registry.middleware = middleware
+            registry.middleware = steps.isEmpty ? middleware : middleware + [attempted]
             registry.replacements = steps
             for workflow in workflows { registry.register(workflow) }
-        }, body: body)
+        }, allowsPauses: allowsPauses, body: body)
+    try attempted.check(replaced: Set(steps.keys))
+    return output
 }
 
-/// As `withTestCluster(_:codec:store:middleware:steps:body:)`, for workflows that are functions.
+/// As `withTestCluster(_:codec:store:middleware:steps:allowsPauses:body:)`, for workflows that are functions.
 public func withTestCluster<Output: Sendable>(
-    registering register: (inout WorkflowRegistry) throws -> Void,
+    registering register: (inout WorkflowRegistry) throws -> Void, allowsPauses: Bool = false,
     body: (_ cluster: RunningNode, _ time: TestTime) async throws -> Output
 ) async throws -> Output {
     let thread = try LoopThread(name: "test cluster")
@@ -52,7 +60,7 @@ public func withTestCluster<Output: Sendable>(
                 if registry.needsApp { registry.app = "test" }
             })
         time.begin(with: node)
-        outcome = await ReplayVerdict(of: node).judge {
+        outcome = await ReplayVerdict(of: node).judge(allowsPauses: allowsPauses) {
             try await node.awaitDeclarations()
             return try await body(node, time)
         }

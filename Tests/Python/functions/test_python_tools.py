@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import dataclasses
+import functools
 import subprocess
 import sys
 import uuid
@@ -65,10 +66,64 @@ def test_the_fixture_skips_through_a_pause_to_the_next_deadline(durable):
             await asyncio.wait_for(ctx.options(attempts=2).step(int, "no carrier"), days and days * 86_400)
         return "given up"
 
-    client = durable(pausing)
+    client = durable(pausing, allow_pauses=True)
     assert client.start(ship, 3).result() == "given up"
     with pytest.raises(raftoral.RunFailed, match="TimedOut"):
         client.start(ship, None).result()
+
+
+def test_a_step_that_pauses_raises_its_last_error(durable):
+    pausing = raftoral.App("pausing")
+
+    async def send(kind):
+        await asyncio.sleep(3_600 if kind == "slow" else 0)
+        raise ConnectionError(f"attempt {raftoral.attempt().number}")
+
+    @pausing.function
+    async def ship(ctx, kind):
+        with contextlib.suppress(raftoral.StepFailed):
+            await ctx.options(name="optional", attempts=1, on_max_attempts="fail").step(send, "")
+        await ctx.options(**{"attempts": 1, "timeout": 0.1} if kind == "slow" else {"attempts": 3}).step(send, kind)
+
+    with pytest.raises(ConnectionError, match=r"attempt 3\nThe step send#1 .* allow_pauses") as raised:
+        durable(pausing).start(ship, "broken").result()
+    assert raised.traceback[-1].name == "send"
+    with pytest.raises(TimeoutError, match="has timed out"):
+        durable(pausing).start(ship, "slow").result()
+
+
+class Mailer:
+    def send(self, text: str) -> str:
+        return "real mail"
+
+
+class Pager:
+    def send(self, text: str) -> str:
+        return "real page"
+
+
+@app.function
+async def notify(ctx: raftoral.Context) -> list[str]:
+    await ctx.now()
+    mail = await ctx.options(name="mail").step(functools.partial(Mailer().send, "a"))
+    return [mail, await ctx.options(name="page").step(Pager().send, "b")]
+
+
+def test_a_function_names_its_replacement_for_all_attempts(durable):
+    def mail(self, text):
+        assert raftoral.attempt().number > 1
+        return f"fake {text}"
+
+    # An unused replacement is harmless while no step runs for real, and `now` calls no service.
+    client = durable(app, steps={Mailer.send: mail, Pager.send: Pager.send, charge: int})
+    assert client.start(notify).result() == ["fake a", "real page"]
+
+
+@pytest.mark.usefixtures("durable")
+def test_an_unused_replacement_fails_a_test_in_which_a_step_has_run_for_real():
+    message = r"\['email'\] were never used, while the steps \['mail'\] ran"
+    with pytest.raises(raftoral.UsageError, match=message), raftoral.testing.serve_blocking(app, steps={"email": str, "page": str}) as client:
+        assert client.start(notify).result() == ["real mail", "b"]
 
 
 def test_a_misspelt_choice_is_refused():

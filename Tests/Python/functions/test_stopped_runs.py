@@ -145,7 +145,7 @@ def test_the_test_server_ends_a_run_that_outlasts_its_timeout(durable):
             await ctx.receive("packed")
 
     with pytest.raises(raftoral.RunFailed, match="has timed out, but does not end: step 'undo refund#1' is paused"):
-        result(durable(app).start(sell.options(timeout=timedelta(days=1))))
+        result(durable(app, allow_pauses=True).start(sell.options(timeout=timedelta(days=1))))
 
 
 @pytest.mark.parametrize("end", ["terminate", "cancel"])

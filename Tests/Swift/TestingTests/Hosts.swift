@@ -16,7 +16,7 @@ enum Host: CaseIterable {
         registry.codec = codec
         registry.store = store
         for workflow in workflows { registry.register(workflow) }
-        try await withTestCluster(registering: { if self == .node { $0 = registry } }) { node, _ in
+        try await withTestCluster(registering: { if self == .node { $0 = registry } }, allowsPauses: true) { node, _ in
             guard self == .worker else { return try await body(node, node) }
             try await WorkflowWorker(WorkerConfiguration(peers: [node.address]), registry: registry, log: .silent)
                 .serve { try await body($0, node) }

@@ -130,7 +130,7 @@ final class ObjectTests: XCTestCase {
     }
 
     func testAStepPausesAndAStateThatCannotBeStoredStalls() async throws {
-        try await withTestCluster(Wallet(), Stamped()) { cluster, time in
+        try await withTestCluster(Wallet(), Stamped(), allowsPauses: true) { cluster, time in
             let charge = try await cluster.startCall(Wallet.charge, key: "k")
             let spoiler = try await cluster.startCall(Stamped.set, key: "k", false)
             let next = try await cluster.startCall(Stamped.set, key: "k", true)

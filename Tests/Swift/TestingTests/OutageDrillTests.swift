@@ -51,7 +51,7 @@ private struct Shop: Workflow {
 final class OutageDrillTests: XCTestCase {
     func testOneJobFinishesAllRunsAfterAnOutage_withEachEffectOnce() async throws {
         let bank = Bank()
-        try await withTestCluster(Shop(bank: bank)) { cluster, time in
+        try await withTestCluster(Shop(bank: bank), allowsPauses: true) { cluster, time in
             var runs: [StartedWorkflow<Shop>] = []
             for shape in ["plain", "loop", "parallel", "parent", "saga", "declined"] {
                 runs.append(try await cluster.start(Shop.self, shape, id: shape))

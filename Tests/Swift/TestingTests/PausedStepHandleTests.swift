@@ -21,10 +21,23 @@ private struct Payout: Workflow {
 }
 
 final class PausedStepHandleTests: XCTestCase {
+    func testAPauseFailsATestWithItsLastError() async throws {
+        do {
+            try await withTestCluster(Payout(repairs: Notes(), keys: Notes())) { cluster, time in
+                _ = try await cluster.start(Payout.self, "b", id: "payout")
+                try await time.advance(by: .seconds(60))
+            }
+            XCTFail("the test has passed")
+        } catch let paused as StepPaused {
+            XCTAssertEqual([paused.workflowID, paused.step], ["payout", "pay/out"])
+            XCTAssertTrue(paused.failure.contains("BankDown"), paused.failure)
+        }
+    }
+
     func testAPausedStepTakesEachOfTheThreeAnswers() async throws {
         let repairs = Notes<Bool>()
         let keys = Notes<String>()
-        try await withTestCluster(Payout(repairs: repairs, keys: keys)) { cluster, time in
+        try await withTestCluster(Payout(repairs: repairs, keys: keys), allowsPauses: true) { cluster, time in
             let retried = try await cluster.start(Payout.self, "a/1")
             let completed = try await cluster.start(Payout.self, "b")
             let failed = try await cluster.start(Payout.self, "c")

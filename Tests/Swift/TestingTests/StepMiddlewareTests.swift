@@ -62,7 +62,7 @@ final class StepMiddlewareTests: XCTestCase {
 
     func testMiddlewareCannotRetryAStepWhoseResultCannotBeStored() async throws {
         let hiding = Noting(label: "", notes: Notes())
-        try await withTestCluster(Purchase(notes: notes), middleware: [hiding]) { cluster, time in
+        try await withTestCluster(Purchase(notes: notes), middleware: [hiding], allowsPauses: true) { cluster, time in
             let run = try await cluster.start(Purchase.self, -1)
             try await time.advance(by: .seconds(60))
             expect(try await run.pausedSteps.map(\.attemptCount), is: [2])
@@ -82,6 +82,24 @@ final class StepMiddlewareTests: XCTestCase {
             await expectFailure("nothing to pay") { try await cluster.start(Purchase.self, 1, id: "free").result() }
         }
         XCTAssertEqual(notes.all, ["undo charge with a key of 36"])
+    }
+
+    func testAnUnusedReplacementFailsATestOnlyIfAStepHasRunForReal() async throws {
+        func purchase(replacing names: String...) async throws {
+            var steps: [String: StepReplacement] = [:]
+            for name in names { steps[name] = { _ in 7.5 } }
+            try await withTestCluster(Purchase(notes: notes), steps: steps) { cluster, time in
+                _ = try await cluster.start(Purchase.self, 1)
+                try await time.advance(by: .seconds(10))
+            }
+        }
+        try await purchase(replacing: "charge", "undo charge")
+        do {
+            try await purchase(replacing: "pay")
+            XCTFail("the test has passed")
+        } catch let unused as UnusedReplacements {
+            XCTAssertEqual([unused.names, unused.realSteps], [["pay"], ["charge"]])
+        }
     }
 
     /// The test cluster replays the run, and compares the result.

@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from typing import Any, TypeVar
 
 from .._app import App
@@ -15,6 +15,7 @@ from .._wire.loops import run_on
 from .._wire.pool import Method, Request, Response
 from .._wire.settings import Settings
 from .._worker.worker import ServeOptions
+from .replacements import Replacements
 from .strict import StrictClient, StrictWorker
 
 T = TypeVar("T")
@@ -60,8 +61,9 @@ class _Guest(StrictClient):
 class Redirect:
     """One app in a test."""
 
-    def __init__(self, app: App, client: StrictClient, options: Any, steps: Mapping[str, Callable[..., Any]], takes_all: bool) -> None:
+    def __init__(self, app: App, client: StrictClient, options: Any, steps: Replacements, takes_all: bool, allows_pauses: bool) -> None:
         self.app, self.client, self.options, self.steps, self.takes_all = app, client, options, steps, takes_all
+        self.allows_pauses = allows_pauses
         self.own_worker, self.lock = contextlib.AsyncExitStack(), asyncio.Lock()
         # The test's own worker runs while this is 0.
         self.pause_count = 1
@@ -83,7 +85,8 @@ class Redirect:
             self.pause_count += change
             await self.own_worker.aclose()
             if not self.pause_count:
-                await self.own_worker.enter_async_context(StrictWorker(self.app, self.client, self.options, self.steps).running())
+                worker = StrictWorker(self.app, self.client, self.options, self.steps, self.allows_pauses)
+                await self.own_worker.enter_async_context(worker.running())
 
     def takes(self, settings: Settings, has_address: bool) -> bool:
         return (self.takes_all or not has_address) and settings.addresses != self.client.settings.addresses
@@ -114,7 +117,7 @@ class Redirect:
             try:
                 # No other worker is left for the queues that `only` would leave out.
                 merged = {name: value for name, value in options.items() if name != "only"} | self.options
-                async with StrictWorker(self.app, guest, merged, self.steps).running():
+                async with StrictWorker(self.app, guest, merged, self.steps, self.allows_pauses).running():
                     yield
             finally:
                 if not self.client.channel.is_closed:

@@ -1,8 +1,9 @@
 """A client that skips time, and a worker that finds the mistakes which production would hide."""
 
 import asyncio
+import contextlib
 import copy
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 from .. import _values as values
@@ -16,6 +17,7 @@ from .._wire.pool import Method, Request, Response
 from .._wire.settings import Settings
 from .._worker.execution import Attempt
 from .._worker.worker import ServeOptions, Worker
+from .replacements import Replacements
 
 _SKIP = copy.copy(pb.Sleep)
 _SKIP.path = pb.Sleep.path.replace("/Sleep", "/UnlockTimeSkippingWithSleep")
@@ -74,9 +76,9 @@ def _fingerprint(value: Any) -> str:
 
 
 class StrictWorker(Worker):
-    def __init__(self, app: App, client: StrictClient, options: ServeOptions, bodies: Mapping[str, Callable[..., Any]]) -> None:
+    def __init__(self, app: App, client: StrictClient, options: ServeOptions, steps: Replacements, allows_pauses: bool) -> None:
         super().__init__(app, client, options | {"middleware": [*options.get("middleware", ()), self.replace]}, is_deployed=False)
-        self.mistake, self.bodies = client.mistake, bodies
+        self.mistake, self.replacements, self.allows_pauses = client.mistake, steps, allows_pauses
         self.arguments: dict[tuple[str, str], str] = {}
         self.observer = self.compare
 
@@ -84,9 +86,18 @@ class StrictWorker(Worker):
         return False
 
     def report(self, workflow_id: str, error: BaseException) -> None:
+        self.fail_test(error, f"In the run {workflow_id!r}, which would now wait for a fix.")
+
+    def report_pause(self, workflow_id: str, step_id: str, error: Exception) -> None:
+        if not self.allows_pauses:
+            self.fail_test(error, f"The step {step_id} of the run {workflow_id!r} pauses with this error. To test a pause, pass allow_pauses=True.")
+
+    def fail_test(self, error: BaseException, note: str) -> None:
         def fail() -> None:
             if not self.mistake.done():
-                error.add_note(f"In the run {workflow_id!r}, which would now wait for a fix.")
+                # A frozen dataclass takes no note.
+                with contextlib.suppress(AttributeError):
+                    error.add_note(note)
                 self.mistake.set_result(error)
 
         # The worker of a lifespan runs in another thread than the test's client.
@@ -104,7 +115,5 @@ class StrictWorker(Worker):
             )
 
     async def replace(self, attempt: Attempt, call_next: Callable[[], Awaitable[Any]]) -> Any:
-        step = attempt._execution.step
-        body, args, kwargs = step.call
-        step.set_call((self.bodies.get(step.name) or self.bodies.get(getattr(body, "__name__", ""), body), args, kwargs))
+        self.replacements.apply(attempt._execution.step)
         return await call_next()

@@ -138,6 +138,7 @@ class Pool(Protocol):
     finish: Callable[["Execution", reports.Completed], None]
 
     def report(self, workflow_id: str, error: BaseException) -> None: ...
+    def report_pause(self, workflow_id: str, step_id: str, error: Exception) -> None: ...
     def free_thread(self, execution: "Execution") -> None: ...
     def vacate(self, execution: "Execution") -> None: ...
     def forget(self, execution: "Execution") -> None: ...
@@ -296,6 +297,10 @@ class Execution(Machine):
         if self.began is None and self.phase is not Phase.ABANDONED and isinstance(report, reports.Failed):
             report.failure.source = UNBEGUN_SOURCE
             self.news = "unused hand-out"
+        elif isinstance(report, reports.Failed) and self.abortion in (None, "timeout") and reports.exhausts(self.lease, report):
+            error = self.error if isinstance(self.error, Exception) and not self.abortion else None
+            error = error or (TimeoutError if self.abortion else RuntimeError)(report.failure.message)
+            self.pool.report_pause(self.task.workflow_execution.workflow_id, self.task.activity_id, error)
         if isinstance(report, reports.Completed) and not self.emitter and not self.abortion:
             self.pool.finish(self, report)
         else:

@@ -105,9 +105,12 @@ class Lease(Heartbeats):
         count = self.task.retry_policy.maximum_attempts
         return count > 0 and self.task.attempt % count == 0
 
+    def pauses_after_failure(self) -> bool:
+        return self.is_last() and PAUSE_ENTRY in self.task.retry_policy.non_retryable_error_types and self.client.limits.pauses_steps
+
     def outlasts_silence(self, now: float) -> bool:
         """Whether the attempt may continue without answers, because neither a retry nor a compensation takes its place."""
-        if self.is_last() and PAUSE_ENTRY in self.task.retry_policy.non_retryable_error_types and self.client.limits.pauses_steps:
+        if self.pauses_after_failure():
             return True
         # The groups stop one after the other, so this attempt's group may have answered after the announcement.
         return self.channel.switch_announced > self.confirmed - self.seconds and now - self.confirmed < SWITCH_SECONDS_MAX

@@ -31,6 +31,7 @@ class Poller(Protocol):
     finds_mistakes: bool
 
     def report(self, workflow_id: str, error: BaseException) -> None: ...
+    def report_pause(self, workflow_id: str, step_id: str, error: Exception) -> None: ...
 
 
 class Polls(Generic[Task]):

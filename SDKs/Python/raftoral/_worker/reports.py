@@ -65,6 +65,11 @@ def pause_reason(report: Report) -> str | None:
     return report.failure.message if isinstance(report, Failed) and report.failure.source == PAUSE_SOURCE else None
 
 
+def exhausts(lease: Lease, report: Failed) -> bool:
+    """Whether this failure uses up the attempts of a step that then pauses."""
+    return lease.pauses_after_failure() and not report.failure.application_failure_info.non_retryable
+
+
 def _told(lease: Lease, error: BaseException) -> str:
     """An error's message, for a report that does not pass the codec. The worker's log gets what that would hide."""
     if not lease.client.settings.codec or (readable := readable_text(error)) == str(error):

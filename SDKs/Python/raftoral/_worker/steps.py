@@ -36,6 +36,7 @@ class Steps:
     ) -> None:  # fmt: skip
         self.worker, self.find_step, self.finish, self.rest = worker, find_step, finish, rest
         self.report, self.finds_mistakes = worker.report, worker.finds_mistakes
+        self.report_pause = worker.report_pause
         self.client: Client = worker.client
         self.slot_count = slot_count
         self.has_default_threads = thread_count is None

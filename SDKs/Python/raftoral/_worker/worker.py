@@ -153,6 +153,9 @@ class Worker:
     def report(self, workflow_id: str, error: BaseException) -> None:
         log.error("the run %r waits for a fix: %r", workflow_id, error, exc_info=error)
 
+    def report_pause(self, workflow_id: str, step_id: str, error: Exception) -> None:
+        """A step is about to pause, because its last attempt has failed. The log already has the error, so only tests listen."""
+
     @contextlib.asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
         if not self.app._has_code:

@@ -11,6 +11,7 @@ import { duration } from "../wire/durations";
 import type { Init } from "../wire/protobuf";
 import type { Settings } from "../wire/settings";
 import { Worker } from "../worker/worker";
+import type { Replacements } from "./replacements";
 
 /** The first mistake ends all waits of a test. */
 export class Mistakes {
@@ -73,14 +74,21 @@ export class StrictWorker extends Worker {
   constructor(
     app: App,
     readonly client: StrictClient,
-    readonly options: ServeOptions & { steps?: Record<string, StepBody> },
+    readonly options: ServeOptions & { allowPauses?: boolean },
+    private readonly replacements: Replacements,
   ) {
     super(app, client, options, false);
   }
 
   bodyOf(step: Step): StepBody {
-    const { steps = {} } = this.options;
-    return Object.hasOwn(steps, step.name) ? steps[step.name] : step.body;
+    return this.replacements.bodyOf(step);
+  }
+
+  reportPause(workflowId: string, stepId: string, error: unknown): void {
+    if (this.options.allowPauses || this.isStopping) return;
+    const message = `the step ${stepId} of the run ${JSON.stringify(workflowId)} pauses, so the test gets its last error`;
+    this.client.settings.logger.error(`${message}. To test a pause, pass allowPauses: true`);
+    this.report(workflowId, error);
   }
 
   report(_: string, error: unknown): void {

@@ -36,6 +36,8 @@ export interface Executor {
   readonly steps: { readonly late: Set<Execution>; forget(execution: Execution): void };
   bodyOf(step: Step): StepBody;
   report(workflowId: string, error: unknown): void;
+  /** A step is about to pause, because its last attempt has failed. Only tests listen. */
+  reportPause?(workflowId: string, stepId: string, error: unknown): void;
 }
 
 export class Execution {
@@ -57,6 +59,7 @@ export class Execution {
   private mayKnowAbortion = false;
   /** How the body has ended, or why it cannot begin. */
   private outcome: Outcome = {};
+  private thrown?: unknown;
   private emitter?: Emitter;
   /** The values that the body has emitted after the end of its attempt count as one lost batch. */
   private lostBatchCount = 0;
@@ -145,6 +148,7 @@ export class Execution {
   }
 
   private failureOf(step: Step, error: unknown): Outcome {
+    this.thrown = error;
     try {
       this.worker.client.settings.logger.warn(`${this.lease} has failed:`, error);
       return ofError(this.lease, step, error);
@@ -175,6 +179,10 @@ export class Execution {
     if (outcome.failure && this.began === undefined) {
       outcome.failure.source = UNBEGUN_SOURCE;
       this.news = "unused hand-out";
+    } else if (outcome.failure && !outcome.failure.applicationFailureInfo?.nonRetryable && lease.pausesAfterFailure()) {
+      const error = this.thrown ?? new Error(outcome.failure.message);
+      if (!this.abortion || this.abortion === "timeout")
+        worker.reportPause?.(task.workflowExecution.workflowId, task.activityId, error);
     }
     try {
       if (this.emitter) await this.emitter.finish();

@@ -67,10 +67,14 @@ export class Lease {
     return count > 0 && this.task.attempt % count === 0;
   }
 
+  pausesAfterFailure(): boolean {
+    return this.isLast() && this.task.retryPolicy.nonRetryableErrorTypes.includes(PAUSE_ENTRY) && this.client.limits.pausesSteps;
+  }
+
   /** Whether the attempt may continue without answers, because neither a retry nor a compensation takes its place. */
   outlastsSilence(now: number): boolean {
-    const { channel, limits } = this.client;
-    if (this.isLast() && this.task.retryPolicy.nonRetryableErrorTypes.includes(PAUSE_ENTRY) && limits.pausesSteps) return true;
+    const { channel } = this.client;
+    if (this.pausesAfterFailure()) return true;
     // The groups stop one after the other, so this attempt's group may have answered after the announcement.
     return channel.switchAnnounced > this.confirmed - this.milliseconds && now - this.confirmed < SWITCH_MILLISECONDS_MAX;
   }

@@ -8,4 +8,8 @@ extension Workflows {
     package func probeReplays(onMistake: @escaping (_ workflowID: String, _ reason: String) -> Void) {
         ownership.runtime.probeReplays(onMistake: onMistake)
     }
+
+    package func watchPauses(_ onPause: @escaping (_ workflowID: String, _ step: String, _ failure: String) -> Void) {
+        ownership.runtime.onPause = onPause
+    }
 }

@@ -7,7 +7,7 @@ const { readFileSync } = require("node:fs");
 const { test } = require("node:test");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { transpile } = require("/usr/share/nodejs/typescript");
-const { App, IdInUse } = require("raftoral");
+const { App, Failed, IdInUse } = require("raftoral");
 const { serve } = require("raftoral/testing");
 
 // `make check` checks the types, which takes much longer than removing them.
@@ -25,6 +25,12 @@ const result = async (fn, ...args) => (await fn.start(...args)).result();
 
 async function until(condition) {
   for (const deadline = performance.now() + PATIENCE; !condition(); await sleep(20)) ok(performance.now() < deadline);
+}
+
+async function loseFirstResponse(attempt, next) {
+  const response = await next();
+  if (attempt.number === 1) throw new Error("lost");
+  return response;
 }
 
 async function served(t, apps, options) {
@@ -50,11 +56,6 @@ test("accounts keep their balances", async (t) => {
 
 test("a charge whose response is lost acts once", async (t) => {
   const { app, payOnce, payInvoices } = example("steps");
-  const loseFirstResponse = async (attempt, next) => {
-    const response = await next();
-    if (attempt.number === 1) throw new Error("lost");
-    return response;
-  };
   await served(t, app, { middleware: [loseFirstResponse] });
   await payOnce();
   await result(payInvoices, { a: 5, b: 5 });
@@ -128,7 +129,7 @@ test("a card keeps its points when it continues as new", async (t) => {
 });
 
 test("parallel work and children complete", async (t) => {
-  const { app, fulfill, askForReview, track, reserveInTime, dispatch, restock } = example("parallel");
+  const { app, reserveAll, fulfill, askForReview, track, reserveInTime, dispatch, restock } = example("parallel");
   await served(t, app, { namespace: "default" });
   equal(await result(fulfill.options({ id: "f" }), ["pen", "ink"]), ["reservation of pen", "reservation of ink"]);
   await askForReview.handle("review-f").result();
@@ -138,6 +139,8 @@ test("parallel work and children complete", async (t) => {
   const run = await track.options({ signal: ["collected", null] }).start();
   await run.signal("delivered");
   equal([await run.result(), await result(track)], ["on time", "late"]);
+  await result(reserveAll, ["tea", "tea"]);
+  equal(effects(), ["reserved tea", "reserved tea"]);
   equal(await result(dispatch, "pen"), "shipped with the label of pen");
   equal(await result(restock, ["pen", "ink"]), ["reservation of pen", "reservation of ink"]);
   equal(await result(reserveInTime, ["cap"]), "tried all");
@@ -146,7 +149,7 @@ test("parallel work and children complete", async (t) => {
 
 test("a saga compensates unless it succeeds or is terminated", async (t) => {
   const { app, checkout, hold, orderWithinADay, cancelOrder, abandonOrder } = example("sagas");
-  const environment = await served(t, [app, example("parallel").app]);
+  const environment = await served(t, app);
   const waiting = async () => {
     const run = await checkout.start(["pen", "ink"], 900);
     await environment.skip("10m");
@@ -166,6 +169,19 @@ test("a saga compensates unless it succeeds or is terminated", async (t) => {
   await abandonOrder((await waiting()).id);
   await rejects(result(hold, "pen"), { type: "TimedOut" });
   equal(effects(), ["reserved pen", "released pen"]);
+});
+
+// The cart has tea twice, and its last item is sold out. The first response of each step and compensation is lost.
+test("a saga releases exactly what it has reserved", async (t) => {
+  const { app, checkout, hold } = example("sagas");
+  const { reserve } = warehouse;
+  t.mock.method(warehouse, "reserve", (item, key) =>
+    item === "tea" ? reserve(item, key) : Promise.reject(new Failed("sold out")),
+  );
+  await served(t, app, { middleware: [loseFirstResponse] });
+  await rejects(result(checkout, ["tea", "tea", "cup"], 900), /sold out/);
+  await rejects(result(hold, "cup"), /sold out/);
+  equal(effects(), ["reserved tea", "reserved tea", "released tea", "released tea"]);
 });
 
 test("a reader drops a failed attempt, and resumes", async (t) => {
@@ -247,7 +263,7 @@ test("a worker serves clients until SIGTERM", async (t) => {
 test("runs are listed, answered and scheduled", { timeout: PATIENCE }, async (t) => {
   const runs = example("runs");
   effects();
-  await served(t, runs.app);
+  await served(t, runs.app, { allowPauses: true });
   async function paused() {
     const broken = t.mock.method(example("services"), "sendMail", () => Promise.reject(new Error("down")));
     const run = await runs.request("ada", ["eve"]);

@@ -49,10 +49,14 @@ class Cart:
     items: list[str]
 
 
+def set_aside(item: str) -> str:
+    return warehouse.reserve(item, idempotency_key=raftoral.attempt().key)
+
+
 async def reserve(run: RunContext[Cart], item: str) -> list[str]:
     if item not in run.deps.items:
         run.deps.items.append(item)
-        await run.deps.ctx.options(id=item).step(warehouse.reserve, item)
+        await run.deps.ctx.options(id=item).step(set_aside, item)
     return list(run.deps.items)
 
 

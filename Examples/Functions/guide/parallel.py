@@ -10,15 +10,19 @@ from .services import send_mail, warehouse
 app = raftoral.App("fulfillment")
 
 
+def reserve(item: str) -> str:
+    return warehouse.reserve(item, idempotency_key=raftoral.attempt().key)
+
+
 @app.function
 async def reserve_all(ctx: raftoral.Context, items: list[str]) -> list[str]:
-    steps = [ctx.options(id=item).step(warehouse.reserve, item) for item in items]
+    steps = [ctx.options(id=line).step(reserve, item) for line, item in enumerate(items)]
     return await asyncio.gather(*steps)
 
 
 @app.function
 async def reserve_one(ctx: raftoral.Context, item: str) -> str:
-    return await ctx.step(warehouse.reserve, item)
+    return await ctx.step(reserve, item)
 
 
 @app.function

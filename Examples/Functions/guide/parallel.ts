@@ -6,11 +6,15 @@ import { sendMail, warehouse } from "./services";
 export const app = new App("fulfillment");
 
 export const reserveAll = app.function("reserveAll", async (ctx, items: string[]) => {
-  const steps = items.map((item) => ctx.step("reserve", () => warehouse.reserve(item), { id: item }));
+  const steps = items.map((item, line) =>
+    ctx.step("reserve", ({ key }) => warehouse.reserve(item, { idempotencyKey: key }), { id: line }),
+  );
   return await Promise.all(steps);
 });
 
-const reserveOne = app.function("reserveOne", (ctx, item: string) => ctx.step("reserve", () => warehouse.reserve(item)));
+const reserveOne = app.function("reserveOne", (ctx, item: string) =>
+  ctx.step("reserve", ({ key }) => warehouse.reserve(item, { idempotencyKey: key })),
+);
 
 export const restock = app.function("restock", async (ctx, items: string[]) => {
   return await ctx.map(reserveOne, items, { limit: 20 });
@@ -28,8 +32,9 @@ export const track = app.function("track", async (ctx) => {
 export const reserveInTime = app.function("reserveInTime", async (ctx, items: string[]) => {
   const reserve = async (ctx: Context): Promise<string> => {
     try {
-      for (const item of items) {
-        await ctx.step("reserve", () => warehouse.reserve(item), { id: item }).catch(() => ctx.throwIfCancelled());
+      for (const [line, item] of items.entries()) {
+        const step = ctx.step("reserve", ({ key }) => warehouse.reserve(item, { idempotencyKey: key }), { id: line });
+        await step.catch(() => ctx.throwIfCancelled());
       }
       return "tried all";
     } finally {

@@ -1,19 +1,18 @@
 """The examples of docs/functions/sagas.md."""
 
 from datetime import timedelta
-from functools import partial
 
 import raftoral
 
-from .parallel import reserve_all
+from .parallel import reserve
 from .services import bank, warehouse
 from .steps import charge
 
 app = raftoral.App("checkouts")
 
 
-def release(item: str, reservation: str | None = None) -> None:
-    warehouse.release(item)
+def release(reservation: str | None) -> None:
+    warehouse.release(reservation_key=raftoral.attempt().undone_key)
 
 
 def refund(receipt: str | None) -> None:
@@ -23,8 +22,8 @@ def refund(receipt: str | None) -> None:
 @app.function
 async def checkout(ctx: raftoral.Context, items: list[str], cents: int) -> str:
     async with ctx.saga() as saga:
-        for item in items:
-            await saga.options(id=item, undo=partial(release, item)).step(warehouse.reserve, item)
+        for line, item in enumerate(items):
+            await saga.options(id=line, undo=release).step(reserve, item)
         receipt = await saga.options(undo=refund).step(charge, cents)
         if not await ctx.receive("approval", bool):
             raise raftoral.Failed("not approved")
@@ -32,10 +31,16 @@ async def checkout(ctx: raftoral.Context, items: list[str], cents: int) -> str:
 
 
 @app.function
+async def set_aside(ctx: raftoral.Context, item: str, key: str) -> None:
+    await ctx.step(warehouse.reserve, item, idempotency_key=key)
+
+
+@app.function
 async def hold(ctx: raftoral.Context, item: str) -> None:
+    key = str(ctx.uuid())
     async with ctx.saga() as undo:
-        undo.options(attempts=20)(release, item)
-        await ctx.child(reserve_all, [item])
+        undo.options(attempts=20)(warehouse.release, reservation_key=key)
+        await ctx.child(set_aside, item, key)
         await ctx.receive("collected", timeout=3600)
 
 

@@ -3,15 +3,17 @@
 import { strict as assert } from "node:assert";
 import { App, Failed, RunFailed } from "raftoral";
 import { approval } from "./messages";
-import { reserveAll } from "./parallel";
 import { bank, warehouse } from "./services";
 
 export const app = new App("checkouts");
 
 export const checkout = app.function("checkout", async (ctx, items: string[], cents: number) => {
   return await ctx.saga(async (ctx) => {
-    for (const item of items) {
-      await ctx.step("reserve", () => warehouse.reserve(item), { id: item, undo: () => warehouse.release(item) });
+    for (const [line, item] of items.entries()) {
+      await ctx.step("reserve", ({ key }) => warehouse.reserve(item, { idempotencyKey: key }), {
+        id: line,
+        undo: ({ undoneKey }) => warehouse.release({ reservationKey: undoneKey }),
+      });
     }
     const receipt = await ctx.step("charge", ({ key }) => bank.charge(cents, { idempotencyKey: key }), {
       undo: ({ undoneKey }, _receipt) => bank.refund({ chargeKey: undoneKey }),
@@ -21,10 +23,15 @@ export const checkout = app.function("checkout", async (ctx, items: string[], ce
   });
 });
 
+const setAside = app.function("setAside", async (ctx, item: string, key: string) => {
+  await ctx.step("reserve", () => warehouse.reserve(item, { idempotencyKey: key }));
+});
+
 export const hold = app.function("hold", async (ctx, item: string) => {
+  const key = ctx.uuid();
   await ctx.saga(async (ctx) => {
-    ctx.undo("release", () => warehouse.release(item), { attempts: 20 });
-    await ctx.child(reserveAll, [item]);
+    ctx.undo("release", () => warehouse.release({ reservationKey: key }), { attempts: 20 });
+    await ctx.child(setAside, item, key);
     await ctx.receive("collected", { timeout: "1h" });
   });
 });

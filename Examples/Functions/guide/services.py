@@ -35,12 +35,21 @@ class Bank:
 
 
 class Warehouse:
-    def reserve(self, item: str) -> str:
-        journal.append(f"reserved {item}")
+    def __init__(self) -> None:
+        self.reservations: dict[str, str | None] = {}
+
+    def reserve(self, item: str, *, idempotency_key: str) -> str:
+        if idempotency_key not in self.reservations:
+            self.reservations[idempotency_key] = item
+            journal.append(f"reserved {item}")
         return f"reservation of {item}"
 
-    def release(self, item: str) -> None:
-        journal.append(f"released {item}")
+    def release(self, *, reservation_key: str | None) -> None:
+        """Releases only what this key has reserved. Also blocks the key, so that a reservation that arrives late has no effect."""
+        if reservation_key:
+            if item := self.reservations.get(reservation_key):
+                journal.append(f"released {item}")
+            self.reservations[reservation_key] = None
 
     def count(self, shelf: str) -> int:
         return 10

@@ -2,6 +2,7 @@
 
 export const journal: string[] = [];
 const charges = new Map<string, number>();
+const reservations = new Map<string, string | undefined>();
 
 export const bank = {
   async charge(cents: number, { idempotencyKey }: { idempotencyKey: string }): Promise<string> {
@@ -24,13 +25,18 @@ export const bank = {
 };
 
 export const warehouse = {
-  async reserve(item: string): Promise<string> {
-    journal.push(`reserved ${item}`);
+  async reserve(item: string, { idempotencyKey }: { idempotencyKey: string }): Promise<string> {
+    if (!reservations.has(idempotencyKey)) {
+      reservations.set(idempotencyKey, item);
+      journal.push(`reserved ${item}`);
+    }
     return `reservation of ${item}`;
   },
 
-  async release(item: string): Promise<void> {
-    journal.push(`released ${item}`);
+  /** Releases only what this key has reserved. Also blocks the key, so that a reservation that arrives late has no effect. */
+  async release({ reservationKey }: { reservationKey: string }): Promise<void> {
+    if (reservations.get(reservationKey)) journal.push(`released ${reservations.get(reservationKey)}`);
+    reservations.set(reservationKey, undefined);
   },
 
   async count(shelves: string[], { signal }: { signal: AbortSignal }): Promise<number> {

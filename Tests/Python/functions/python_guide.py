@@ -49,6 +49,13 @@ async def until(condition: Callable[[], object]) -> None:
         await asyncio.sleep(0.02)
 
 
+async def lose_first_response(attempt: raftoral.Attempt, call_next: Callable[[], Awaitable[object]]) -> object:
+    response = await call_next()
+    if attempt.number == 1:
+        raise ConnectionError
+    return response
+
+
 async def result(function: raftoral.Function[..., Any], *arguments: object) -> Any:
     return await (await function.start(*arguments)).result()
 
@@ -69,12 +76,6 @@ async def test_accounts_keep_their_balances() -> None:
 
 @in_event_loop
 async def test_a_charge_whose_response_is_lost_acts_once(capsys: pytest.CaptureFixture[str]) -> None:
-    async def lose_first_response(attempt: raftoral.Attempt, call_next: Callable[[], Awaitable[object]]) -> object:
-        response = await call_next()
-        if attempt.number == 1:
-            raise ConnectionError
-        return response
-
     async with serve(steps.app, middleware=[lose_first_response]):
         await steps.pay_once()
         await result(steps.pay_invoices, {"a": 5, "b": 5})
@@ -169,13 +170,14 @@ async def test_parallel_work_and_children_complete() -> None:
         run = await parallel.track.options(signal=("collected", None)).start()
         await run.signal("delivered")
         assert await run.result() == "on time" and await result(parallel.track) == "late"
+        assert await result(parallel.reserve_all, ["tea", "tea"]) and effects() == ["reserved tea"] * 2
         assert await result(parallel.dispatch, "pen") == "shipped with the label of pen"
         assert await result(parallel.restock, ["pen", "ink"]) == ["reservation of pen", "reservation of ink"] and len(effects()) == 2
 
 
 @in_event_loop
 async def test_a_saga_compensates_unless_it_succeeds_or_is_terminated() -> None:
-    async with serve(sagas.app, parallel.app) as environment:
+    async with serve(sagas.app) as environment:
 
         async def waiting() -> raftoral.Handle[str]:
             run = await sagas.checkout.start(["pen", "ink"], 900)
@@ -197,6 +199,25 @@ async def test_a_saga_compensates_unless_it_succeeds_or_is_terminated() -> None:
         with pytest.raises(raftoral.RunFailed, match="TimedOut"):
             await result(sagas.hold, "pen")
         assert effects() == ["reserved pen", "released pen"]
+
+
+@in_event_loop
+async def test_a_saga_releases_exactly_what_it_has_reserved() -> None:
+    """The cart has tea twice, and its last item is sold out. The first response of each step and compensation is lost."""
+    reserve = warehouse.reserve
+
+    def reserve_tea(item: str, idempotency_key: str) -> str:
+        if item != "tea":
+            raise raftoral.Failed("sold out")
+        return reserve(item, idempotency_key=idempotency_key)
+
+    with mock.patch.object(warehouse, "reserve", functools.wraps(reserve)(reserve_tea)):
+        async with serve(sagas.app, middleware=[lose_first_response]):
+            with pytest.raises(raftoral.RunFailed, match="sold out"):
+                await result(sagas.checkout, ["tea", "tea", "cup"], 900)
+            with pytest.raises(raftoral.RunFailed, match="sold out"):
+                await result(sagas.hold, "cup")
+    assert effects() == ["reserved tea"] * 2 + ["released tea"] * 2
 
 
 @in_event_loop
@@ -318,7 +339,7 @@ async def test_runs_are_listed_answered_and_scheduled() -> None:
         return run, pauses[0]
 
     effects()
-    async with serve(runs.app):
+    async with serve(runs.app, allow_pauses=True):
         for choice, status, count in ("try again", "completed", 1), ("sent by hand", "completed", 1), ("give up", "failed", 0):
             run, pause = await paused()
             await runs.answer(run.id, pause, choice)

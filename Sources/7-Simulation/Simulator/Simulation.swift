@@ -411,6 +411,7 @@ package final class Simulation {
             peers: isFirst ? [] : others.map(\.address), discoveryTimeoutSeconds: 10, hostName: member.host,
             limits: limits(of: member.slot))
         (configuration.repairsFromPeers, configuration.listensBeforeBootstrap) = (isRepairing, false)
+        configuration.protocolLevel = options.protocolLevel
         moves.configure(&configuration, of: member)
         configuration.isNonVoter = member.isNonVoter
         if member.joinedGroup == .spare {

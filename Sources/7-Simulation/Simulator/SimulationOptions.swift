@@ -57,6 +57,8 @@ public struct SimulationOptions: Sendable {
     package var usesArchive = false
     /// Replaces that profile.
     var archiveProfile: ArchiveProfile?
+    /// What all nodes announce.
+    var protocolLevel = Version.protocolLevel
     /// The run is this failover, and nothing else.
     package var onlyFailover: FailoverStory?
     /// The run is this story of equal nodes, and nothing else.

@@ -7,7 +7,7 @@ final class FenceChecker: @unchecked Sendable {
     // Sendable, because a simulation has one thread.
     static let fenceRule = "nothing passes the old cluster's lease check after a promotion"
     static let lossRule = "a promotion loses no more than the bound allows"
-    /// Its step fails in the old cluster, so attempts begin there all the time, without any entry.
+    /// Its step fails in the old cluster, so attempts begin there all the time.
     static let waitingType = "await_promotion"
     /// An answer that has passed the lease check reaches its client within this time.
     private static let travelTime = Nanoseconds.milliseconds(50)

@@ -13,7 +13,10 @@ extension InjectedBug {
             "NO_SEAL_MEMBERS: each standby makes a cluster", .rivals, Failover.successorRule,
             .sealsWithoutMembers),
         failoverBug("NO_ACK_CHECK: answers need no lease", .frozen, FenceChecker.fenceRule, .answersWithoutLease),
-        failoverBug("NO_STEP_CHECK: steps need no lease", .cutOff, FenceChecker.fenceRule, .attemptsWithoutLease),
+        // A stored attempt needs an entry, and so the lease. Only a run of an earlier level repeats its step without one.
+        failoverBug(
+            "NO_STEP_CHECK: steps need no lease", .cutOff, FenceChecker.fenceRule, .attemptsWithoutLease,
+            level: Version.contractLevel),
         failoverBug(
             "NO_OWN_CLOCK: old news gives a lease", .frozen, FenceChecker.fenceRule, .leasesByArchivedIndex),
         failoverBug(
@@ -32,9 +35,14 @@ extension InjectedBug {
     ]
 
     private static func failoverBug(
-        _ name: String, _ story: FailoverStory, _ rule: String, _ kind: InjectedBugs.Kind
+        _ name: String, _ story: FailoverStory, _ rule: String, _ kind: InjectedBugs.Kind,
+        level: UInt32 = Version.protocolLevel
     ) -> InjectedBug {
-        var bug = bug(name, seeds: 6, [:]) { ($0.onlyFailover, $0.bugs) = (story, [kind]) }
+        var bug = bug(name, seeds: 6, [:]) {
+            $0.onlyFailover = story
+            $0.bugs = [kind]
+            $0.protocolLevel = level
+        }
         bug.rule = rule
         return bug
     }

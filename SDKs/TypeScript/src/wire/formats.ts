@@ -88,6 +88,8 @@ export class Format {
   readonly pausesOnMisuse = this.number >= 4;
   /** No signal overtakes a timer that an unfit signal holds back. Without this, one that fits ends the wait at any time. */
   readonly holdsLateSignals = this.number >= 4;
+  /** It counts as a loss if a second copy of a class misses its serializer, or if a `Date` has a property. */
+  readonly findsAllLosses = this.number >= 4;
 
   /** A value that would lose a part is refused. */
   readonly refusesLosses = this.isStrict;

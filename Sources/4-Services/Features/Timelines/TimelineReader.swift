@@ -117,9 +117,12 @@ final class TimelineReader {
 
     private func readEnd(_ event: EventAttributes) {
         var entry = TimelineEntry(.end, "end", .completed)
+        var isContinued = false
         switch event {
         case .workflowExecutionCompletedEventAttributes(let end): if !source.isBatch { entry.setResult(end.result) }
-        case .workflowExecutionContinuedAsNewEventAttributes: entry.add(note: "continued as new")
+        case .workflowExecutionContinuedAsNewEventAttributes:
+            isContinued = true
+            entry.add(note: "continued as new")
         case .workflowExecutionCanceledEventAttributes: entry.set(.cancelled)
         case .workflowExecutionTimedOutEventAttributes: entry.set(.timedOut)
         case .workflowExecutionFailedEventAttributes(let end):
@@ -130,7 +133,7 @@ final class TimelineReader {
             entry.add(note: ValueText.line(end.reason))
         default: return
         }
-        leftovers.describe(in: &entry, isContinued: event.eventType == .workflowExecutionContinuedAsNew)
+        leftovers.describe(in: &entry, isContinued: isContinued)
         endStall()
         rows.record(entry)
     }

@@ -211,6 +211,14 @@ test("only new orders take the patch of a new build", async (t) => {
   equal(process.exitCode, 0);
 });
 
+test("a new order takes the patch of a mended deploy", async (t) => {
+  const app = new App("mended");
+  const order = app.function("order", example("changes").mended);
+  await served(t, app);
+  await result(order, 3);
+  equal(effects().slice(-2), ["charged 3", "mailed receipt for 3"]);
+});
+
 async function checkLimit(t, placeOrder) {
   let isOpen = false;
   t.mock.method(bank, "charge", async (cents) => {

@@ -1,6 +1,6 @@
 // The examples of docs/functions/changing-code.md, and the replay in testing.md.
 
-import { App, type Context } from "raftoral";
+import { App, type Attempt, type Context } from "raftoral";
 import { replay } from "raftoral/testing";
 import { bank, sendMail } from "./services";
 
@@ -16,6 +16,12 @@ export const order = app.function("order", async (ctx, cents: number) => {
 export async function mailReceipt(ctx: Context, receipt: string): Promise<void> {
   ctx.deprecatePatch("mail-receipt");
   await ctx.step("mail", () => sendMail(receipt));
+}
+
+export async function mended(ctx: Context, cents: number): Promise<void> {
+  const pay = ({ key }: Attempt) => bank.charge(cents, { idempotencyKey: key });
+  const receipt = await ctx.step("charge", pay, { formerNames: ["authorize"] });
+  if (ctx.patched("add-mail", { step: "mail", id: receipt })) await ctx.step("mail", () => sendMail(receipt), { id: receipt });
 }
 
 export async function checkDeploy(): Promise<void> {

@@ -24,7 +24,7 @@ from ._errors import UsageError, stalling_as
 from ._replay.context import Context
 from ._replay.definitions import KeyFunction, StartOptions
 from ._replay.loop import RunLoop
-from ._replay.options import check_choice
+from ._replay.options import check_choice, checked_names
 from ._values import Attributes, Serializer, register
 from ._wire.messages import Duration, seconds
 from ._wire.references import LARGE_LEASE_SECONDS, LEASE_SECONDS
@@ -141,6 +141,7 @@ class App:
         self._task_lease = self._lease
         self._on_max_attempts: str = on_max_attempts or "pause"
         self._is_strict = strict
+        # By their names and their former names.
         self._functions: dict[str, Function[..., Any]] = {}
         self._objects: dict[str, ObjectClass[Any]] = {}
         self._schedules: dict[str, str | timedelta] = {}
@@ -155,27 +156,34 @@ class App:
     def function(
         self, /, *, name: str | None = None, schedule: str | timedelta | None = None, key: KeyFunction | None = None,
         limit: int | None = None, limit_per_key: int | None = None, overlap: Literal["wait", "skip"] = "wait",
+        former_names: Sequence[str] = (),
     ) -> _Decorator: ...  # fmt: skip
     def function(
         self, body: Any = None, /, *, name: str | None = None, schedule: str | timedelta | None = None,
         key: KeyFunction | None = None, limit: int | None = None, limit_per_key: int | None = None, overlap: str = "wait",
+        former_names: Sequence[str] = (),
     ) -> Any:  # fmt: skip
         """Makes an `async def` durable. `schedule` is a cron expression or an interval, for a function without arguments.
 
         A scheduled time waits while the previous run is open. With `overlap="skip"` it is left out, which suits a poller.
         At most `limit` runs execute at a time across all workers, and `limit_per_key` for each key. The others wait in the cluster.
         `key` gets the arguments of a start: `@app.function(key=lambda job: job.tenant, limit=50, limit_per_key=2)`.
+
+        After a rename, it also serves the runs, callers and schedules of its `former_names`. Its `schedule` stays under the first
+        of them, and its limits count for each name.
         """
         if body is None:
             options: dict[str, Any] = {"key": key, "limit": limit, "limit_per_key": limit_per_key, "overlap": overlap}
-            return functools.partial(self.function, name=name, schedule=schedule, **options)
+            return functools.partial(self.function, name=name, former_names=former_names, schedule=schedule, **options)
         name = name or body.__name__
         check_body(name, body)
-        if name in self._objects:
-            raise UsageError(f"the app '{self.queue}' has a class of objects '{name}': give the function another name=")
-        if name in self._functions:
-            raise UsageError(f"the app '{self.queue}' has two functions '{name}': give one of them name=")
         function: Function[..., Any] = Function(self, name, body, self.queue)
+        function._former_names = checked_names(former_names)
+        for one in function._names:
+            if one in self._objects:
+                raise UsageError(f"the app '{self.queue}' has a class of objects '{one}': give the function another name=")
+            if one in self._functions or function._names.count(one) > 1:
+                raise UsageError(f"the app '{self.queue}' has two functions '{one}': give one of them name=, or remove a former name")
         if key is not None:
             check_key(function, key)
         elif limit_per_key is not None:
@@ -188,21 +196,22 @@ class App:
         if limit or limit_per_key:
             function._has_limit = True
             self._check_unserved(f"the limit of {name}")
-        self._limits.add(name, "", limit=limit, limit_per_key=limit_per_key)
-        self._functions[name] = function
+        for one in function._names:
+            self._limits.add(one, "", limit=limit, limit_per_key=limit_per_key)
+            self._functions[one] = function
         if schedule is not None:
             self._schedules[name] = schedule
         return function
 
     @overload
-    def remote(self, name: str, *, queue: str, type: type[R], key: KeyFunction | None = None) -> Function[..., R]: ...
+    def remote(self, name: str, *, queue: str, type: type[R], key: KeyFunction | None = None, former_names: Sequence[str] = ()) -> Function[..., R]: ...
     @overload
-    def remote(self, name: str, *, queue: str, type: Any = Any, key: KeyFunction | None = None) -> Function[..., Any]: ...
-    def remote(self, name: str, *, queue: str, type: Any = Any, key: KeyFunction | None = None) -> Function[..., Any]:
+    def remote(self, name: str, *, queue: str, type: Any = Any, key: KeyFunction | None = None, former_names: Sequence[str] = ()) -> Function[..., Any]: ...
+    def remote(self, name: str, *, queue: str, type: Any = Any, key: KeyFunction | None = None, former_names: Sequence[str] = ()) -> Function[..., Any]:
         """Declares a function or a Temporal workflow that another app runs. `type` is its result type, and `key` its key."""
         function: Function[..., Any] = Function(self, name, lambda _, *arguments: None, queue)
         function._is_remote = True
-        function._remote_hint = type
+        function._remote_hint, function._former_names = type, checked_names(former_names)
         if key is not None:
             check_key(function, key)
         function._key = key
@@ -376,6 +385,6 @@ class App:
 
     def _function(self, name: str) -> Function[..., Any] | ObjectClass[Any]:
         if not (found := self._functions.get(name) or self._objects.get(name)):
-            error = UsageError(f"the app '{self.queue}' has no function '{name}': all workers of a queue need the same functions")
+            error = UsageError(f"the app '{self.queue}' has no function '{name}': all workers of a queue need the same functions. After a rename, give the function former_names=[{name!r}]")
             raise stalling_as(error, "UnknownFunction")
         return found

@@ -138,6 +138,9 @@ class IdInUse(UsageError):
 class Mismatch(UsageError):
     """The code does not fit the history of its run."""
 
+    # The message without its remedy, if a changed step may be the cause.
+    fact = ""
+
 
 class Unstorable(UsageError):
     """A value cannot be stored, or a strict app would not get it back as it is."""

@@ -8,7 +8,7 @@ import { ClassDefinition } from "./client/objects";
 import { stallingAs, UsageError } from "./errors";
 import type { ConnectOptions, Duration, Schema, ServeOptions } from "./options";
 import { isIsolated } from "./replay/isolation";
-import { checkChoice } from "./replay/operations";
+import { checkChoice, checkFormerNames } from "./replay/operations";
 import { checkRuntime } from "./replay/runtime";
 import type { Carried } from "./stored";
 import type { Connection, Context, DurableFunction, ObjectClass, RemoteObject, Signal, Stored } from "./types";
@@ -23,6 +23,11 @@ import { LazyWorker } from "./worker/lazy";
 import { SERVE_OPTIONS, Worker } from "./worker/worker";
 
 interface FlowOptions<A extends unknown[]> {
+  /**
+   * After a rename, the function also serves the runs, callers and schedules of these names. Its `schedule` stays under the first
+   * of them, and its limits count for each name.
+   */
+  formerNames?: readonly string[];
   /** Gets the arguments of a start, before any schema, and returns what limits count by: `(job) => job.tenant`. */
   key?: (...args: A) => string | number | bigint;
   /** How many runs execute at a time, across all workers. The others wait in the cluster. */
@@ -63,7 +68,7 @@ export class App {
   private readonly hasDefaultLease: boolean;
   /** @internal */
   readonly onMaxAttempts: "pause" | "fail";
-  /** @internal */
+  /** @internal By their names and their former names. */
   readonly definitions = new Map<string, Definition>();
   /** @internal */
   readonly classes = new Map<string, ClassDefinition>();
@@ -128,9 +133,11 @@ export class App {
     options: FlowOptions<A extends unknown[] ? [...A] : never>,
   ): DurableFunction<{ [K in keyof A]: Stored<A[K]> }, Stored<R>>;
   function(name: string, body: Body, options: Definition["declared"] & FlowOptions<never> = {}): unknown {
-    checkNames(options, ["schema", "schedule", "overlap", "key", "limit", "limitPerKey"]);
+    checkNames(options, ["schema", "schedule", "overlap", "key", "limit", "limitPerKey", "formerNames"]);
     if (!name || typeof body !== "function") throw new UsageError('write app.function("name", async (ctx, input) => …)');
-    this.checkUnused(name);
+    checkFormerNames(options.formerNames);
+    const names = new Set([name, ...(options.formerNames ?? [])]);
+    for (const one of names) this.checkUnused(one);
     const { key, limit, limitPerKey, overlap = "wait" } = options;
     if (!["wait", "skip"].includes(overlap))
       throw new UsageError(`the overlap of ${name} is '${overlap}': give "wait" or "skip"`);
@@ -138,9 +145,12 @@ export class App {
       throw new UsageError(`${name} needs a function as its key, such as key: (job) => job.tenant`);
     }
     if (limit || limitPerKey) this.checkUnserved(`the limit of ${name}`);
-    this.limits.add(name, "", { limit, limitPerKey });
-    this.definitions.set(name, new Definition(this, name, this.queue, body, options));
-    return this.definition(name);
+    const definition = new Definition(this, name, this.queue, body, options);
+    for (const one of names) {
+      this.limits.add(one, "", { limit, limitPerKey });
+      this.definitions.set(one, definition);
+    }
+    return definition;
   }
 
   /**
@@ -168,9 +178,11 @@ export class App {
   /** Declares a function or a Temporal workflow that another app runs. */
   remote<A extends unknown[] = unknown[], R = unknown>(
     name: string,
-    options: { queue: string; key?: (...args: A) => string | number | bigint },
+    options: { queue: string; key?: (...args: A) => string | number | bigint; formerNames?: readonly string[] },
   ): DurableFunction<A, R> {
-    return new Definition(this, name, options.queue, undefined, { key: options.key }) as DurableFunction<A, R>;
+    const { queue, key, formerNames } = options;
+    checkFormerNames(formerNames);
+    return new Definition(this, name, queue, undefined, { key, formerNames }) as DurableFunction<A, R>;
   }
 
   /**
@@ -327,7 +339,9 @@ export class App {
     if (this.classes.has(name)) {
       throw new UsageError(`the run is no call of ${name}: terminate it, and use an id 'raftoral/object/${name}/KEY/ID'`);
     }
-    const message = `the app '${this.queue}' has no function '${name}': all workers of a queue need the same functions`;
+    const message =
+      `the app '${this.queue}' has no function '${name}': all workers of a queue need the same functions. ` +
+      `After a rename, give the function formerNames: [${JSON.stringify(name)}]`;
     throw stallingAs(new UsageError(message), "UnknownFunction");
   }
 }

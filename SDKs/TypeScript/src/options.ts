@@ -18,6 +18,8 @@ export type Validation<T> =
 export interface StepOptions {
   /** What the step acts on, such as an invoice's number. It decides the key, and may occur once for each name in a run. */
   id?: string | number | bigint;
+  /** The names that the step had in earlier code. A run that has recorded one keeps it, and the step keeps its key. */
+  formerNames?: readonly string[];
   /** The default is 43, which lasts about an hour. */
   attempts?: number;
   timeout?: Duration;

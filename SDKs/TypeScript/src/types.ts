@@ -123,8 +123,13 @@ export interface Context {
   /** A random number in [0, 1) that is the same on replay. Not for secrets: it can be computed from the history. */
   random(): number;
   uuid(): string;
-  /** Guards a code change: false if the run passed this point before the patch existed. */
-  patched(name: string): boolean;
+  /**
+   * Guards a code change: false if the run passed this point before the patch existed.
+   *
+   * `step` names a step that only the new branch has, and `id` is its id, if it has one. The patch is then also true if the history
+   * has that step and the code has not reached it, as for runs that passed the change without a patch. Each such call decides anew.
+   */
+  patched(name: string, options?: { step: string; id?: StepOptions["id"] }): boolean;
   /** Replaces `patched` once only the new branch remains. A run that has taken the old one stalls. */
   deprecatePatch(name: string): void;
   /** Sets search attributes. `null` removes one. */

@@ -56,6 +56,7 @@ extension WorkflowSaga {
     /// - Parameters:
     ///   - name: the step's name in the history.
     ///   - id: what the step is about. Its compensation has the same id.
+    ///   - formerNames: the names that the step had in earlier code. Its compensation follows them, too.
     ///   - timeout: for each attempt of the step and of its compensation. Nil: there is none.
     ///   - retry: the policy of the step.
     ///   - undoRetry: the policy of the compensation. Nil: the default.
@@ -66,26 +67,28 @@ extension WorkflowSaga {
     @discardableResult
     @concurrent
     public func step<Output: Codable & Sendable>(
-        _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, timeout: Duration? = nil,
-        retry: RetryPolicy = .default, undoRetry: RetryPolicy? = nil, queue: StepQueue? = nil,
+        _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, formerNames: [String] = [],
+        timeout: Duration? = nil, retry: RetryPolicy = .default, undoRetry: RetryPolicy? = nil, queue: StepQueue? = nil,
         on executor: StepExecutor? = nil,
         _ body: @escaping @Sendable (StepToken) async throws -> Output,
         undo: @escaping @Sendable (BoundStep<Output>, StepToken) async throws -> Void
     ) async throws -> Output {
-        try await bind(name, id?.description, timeout, retry, undoRetry, queue, executor, context.encoding(body), undo)
+        try await bind(
+            name, id?.description, formerNames, timeout, retry, undoRetry, queue, executor, context.encoding(body), undo
+        )
     }
 
-    /// As `step(_:id:timeout:retry:undoRetry:queue:on:_:undo:)`, for bodies without a result.
+    /// As `step(_:id:formerNames:timeout:retry:undoRetry:queue:on:_:undo:)`, for bodies without a result.
     @concurrent
     public func step(
-        _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, timeout: Duration? = nil,
-        retry: RetryPolicy = .default, undoRetry: RetryPolicy? = nil, queue: StepQueue? = nil,
+        _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, formerNames: [String] = [],
+        timeout: Duration? = nil, retry: RetryPolicy = .default, undoRetry: RetryPolicy? = nil, queue: StepQueue? = nil,
         on executor: StepExecutor? = nil,
         _ body: @escaping @Sendable (StepToken) async throws -> Void,
         undo: @escaping @Sendable (BoundStep<Void>, StepToken) async throws -> Void
     ) async throws {
         _ = try await bind(
-            name, id?.description, timeout, retry, undoRetry, queue, executor, withNullResult(body),
+            name, id?.description, formerNames, timeout, retry, undoRetry, queue, executor, withNullResult(body),
             Self.withoutResult(undo))
     }
 
@@ -96,7 +99,8 @@ extension WorkflowSaga {
     }
 
     private func bind<Output: Codable & Sendable>(
-        _ name: String, _ id: String?, _ timeout: Duration?, _ retry: RetryPolicy, _ undoRetry: RetryPolicy?,
+        _ name: String, _ id: String?, _ formerNames: [String], _ timeout: Duration?, _ retry: RetryPolicy,
+        _ undoRetry: RetryPolicy?,
         _ queue: StepQueue?, _ executor: StepExecutor?, _ body: @escaping StepBody,
         _ undo: @escaping @Sendable (BoundStep<Output>, StepToken) async throws -> Void
     ) async throws -> Output {
@@ -104,12 +108,14 @@ extension WorkflowSaga {
         let compensation = Compensation()
         let output: Output
         do {
-            output = try await context.step(.step(name, id: id), timeout, retry, queue, executor, body) { [self] key in
+            let call = Call.step(name, id: id, formerNames: formerNames)
+            output = try await context.step(call, timeout, retry, queue, executor, body) { [self] key in
                 let undoID = id ?? context.execution.value.placeInBranch
                 compensation.body.exchange { [context] in
                     let step = BoundStep(key: key, result: result.exchange(nil))
                     let _: Nothing = try await context.step(
-                        .compensation("undo \(name)", id: undoID), timeout, undoRetry ?? .default, queue, executor,
+                        .compensation("undo \(name)", id: undoID, formerNames: formerNames.map { "undo \($0)" }),
+                        timeout, undoRetry ?? .default, queue, executor,
                         withNullResult { try await undo(step, $0) }, undoneKey: key)
                 }
                 register(.bound(compensation))

@@ -38,7 +38,7 @@ extension TypedWorkflowContext {
     /// While a saga is open, the call stalls the run.
     @concurrent
     public func continueAsNew(_ input: W.Input) async throws -> Never {
-        try await continueAsNew(workflowType, version: version, input, key: W.runKey.text(for: input))
+        try await continueAsNew(W.workflowType, version: version, input, key: W.runKey.text(for: input))
     }
 
     /// As `continueAsNew(_:)`, with another type or version of the workflow.

@@ -6,6 +6,7 @@ import RaftoralModel
 final class RegisteredCompensation: @unchecked Sendable {
     let name: String
     let body: @Sendable (StepToken) async throws -> Void
+    var formerNames: [String] = []
     /// The calls of its saga before and after it.
     var before: Call?
     var after: Call?

@@ -54,9 +54,12 @@ public final class WorkflowSaga: Sendable {
 
     /// Registers the compensation of the step before. When it runs, it is recorded as a step of this name.
     ///
-    /// Prefer `step(_:id:timeout:retry:undoRetry:on:_:undo:)`, which also undoes a step that has failed after it has acted.
-    public func callAsFunction(_ name: String, _ body: @escaping @Sendable (StepToken) async throws -> Void) {
+    /// Prefer `step(_:id:formerNames:timeout:retry:undoRetry:on:_:undo:)`, which also undoes a step that has failed after it has acted.
+    public func callAsFunction(
+        _ name: String, formerNames: [String] = [], _ body: @escaping @Sendable (StepToken) async throws -> Void
+    ) {
         let compensation = RegisteredCompensation(name, body)
+        compensation.formerNames = formerNames
         if context.run.scheduler.isRunning(context.run), let execution = context.ownExecution,
             let task = execution.branches.current.map(ObjectIdentifier.init)
         {
@@ -171,7 +174,8 @@ extension WorkflowContext {
             if one.isTaken { return }
             one.isTaken = true
             let _: Nothing = try await step(
-                .compensation(one.name, id: one.id), nil, .untilItSucceeds, nil, nil, withNullResult(one.body))
+                .compensation(one.name, id: one.id, formerNames: one.formerNames), nil, .untilItSucceeds, nil, nil,
+                withNullResult(one.body))
         }
     }
 }

@@ -34,6 +34,9 @@ public protocol Workflow: Sendable, _IntegerVersion {
 
     /// By which the cluster knows it. The name of the type, unless said otherwise.
     static var workflowType: String { get }
+    /// The names that it had in earlier code: `static let formerNames = ["Purchase"]`. It serves the runs, callers and schedules of
+    /// these names, too. Its `schedule` stays under the first one, and its `runLimit` counts for each name.
+    static var formerNames: [String] { get }
     /// From 1. Runs continue with the version that they began with: keep it registered, and give changed steps a new one.
     static var version: UInt32 { get }
     /// What becomes of its steps and activities when their attempts are used up, unless their retry policies say so:
@@ -71,6 +74,7 @@ extension Workflow {
     public typealias Update<Input: Codable & Sendable, Output: Codable & Sendable> = UpdateDefinition<Input, Output>
 
     public static var workflowType: String { "\(Self.self)" }
+    public static var formerNames: [String] { [] }
     public static var version: UInt32 { UInt32(clamping: integerVersion) }
     public static var onMaxAttempts: OnMaxAttempts? { nil }
     public static var isStrict: Bool { Strictness.standard }

@@ -21,6 +21,7 @@ extension WorkflowContext {
     ///   - id: what it is about. A run stalls if it repeats a name without ids, repeats a name and an id, or uses a name with and
     ///     without one. The key follows from both, and a changed id stalls the run. The id's description has to be the same in each
     ///     replay. No codec transforms it.
+    ///   - formerNames: the names that the step had in earlier code. A run that has recorded one keeps it, and the step keeps its key.
     ///   - timeout: for each attempt, without its wait for a thread. The attempt then fails with `StepTimedOut`, and its task is
     ///     cancelled. A body that ignores that may still run when the next attempt begins. Nil: there is none.
     ///   - retry: how often and at what pace the step is tried.
@@ -30,51 +31,55 @@ extension WorkflowContext {
     ///   - body: gets the step's idempotency key. Give it to other systems, so that a body which runs twice acts once.
     @concurrent
     public func step<Output: Codable & Sendable>(
-        _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, timeout: Duration? = nil,
-        retry: RetryPolicy = .default, isReadOnly: Bool = false, queue: StepQueue? = nil,
+        _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, formerNames: [String] = [],
+        timeout: Duration? = nil, retry: RetryPolicy = .default, isReadOnly: Bool = false, queue: StepQueue? = nil,
         on executor: StepExecutor? = nil,
         _ body: @escaping @Sendable (_ key: String) async throws -> Output
     ) async throws -> Output {
         try await step(
-            .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, queue, executor, encoding(body))
+            .step(name, id: id?.description, formerNames: formerNames, isReadOnly: isReadOnly), timeout, retry, queue,
+            executor, encoding(body))
     }
 
-    /// As `step(_:id:timeout:retry:isReadOnly:queue:on:_:)`, for bodies that need no key.
+    /// As `step(_:id:formerNames:timeout:retry:isReadOnly:queue:on:_:)`, for bodies that need no key.
     @concurrent
     public func step<Output: Codable & Sendable>(
-        _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, timeout: Duration? = nil,
-        retry: RetryPolicy = .default, isReadOnly: Bool = false, queue: StepQueue? = nil,
+        _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, formerNames: [String] = [],
+        timeout: Duration? = nil, retry: RetryPolicy = .default, isReadOnly: Bool = false, queue: StepQueue? = nil,
         on executor: StepExecutor? = nil,
         _ body: @escaping @Sendable () async throws -> Output
     ) async throws -> Output {
         try await step(
-            .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, queue, executor,
+            .step(name, id: id?.description, formerNames: formerNames, isReadOnly: isReadOnly), timeout, retry, queue,
+            executor,
             encodingWithoutKey(body))
     }
 
-    /// As `step(_:id:timeout:retry:isReadOnly:queue:on:_:)`, for bodies without a result.
+    /// As `step(_:id:formerNames:timeout:retry:isReadOnly:queue:on:_:)`, for bodies without a result.
     @concurrent
     public func step(
-        _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, timeout: Duration? = nil,
-        retry: RetryPolicy = .default, isReadOnly: Bool = false, queue: StepQueue? = nil,
+        _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, formerNames: [String] = [],
+        timeout: Duration? = nil, retry: RetryPolicy = .default, isReadOnly: Bool = false, queue: StepQueue? = nil,
         on executor: StepExecutor? = nil,
         _ body: @escaping @Sendable (_ key: String) async throws -> Void
     ) async throws {
         let _: Nothing = try await step(
-            .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, queue, executor,
+            .step(name, id: id?.description, formerNames: formerNames, isReadOnly: isReadOnly), timeout, retry, queue,
+            executor,
             withNullResult(body))
     }
 
-    /// As `step(_:id:timeout:retry:isReadOnly:queue:on:_:)`, for bodies without a key and a result.
+    /// As `step(_:id:formerNames:timeout:retry:isReadOnly:queue:on:_:)`, for bodies without a key and a result.
     @concurrent
     public func step(
-        _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, timeout: Duration? = nil,
-        retry: RetryPolicy = .default, isReadOnly: Bool = false, queue: StepQueue? = nil,
+        _ name: String, id: (any CustomStringConvertible & Sendable)? = nil, formerNames: [String] = [],
+        timeout: Duration? = nil, retry: RetryPolicy = .default, isReadOnly: Bool = false, queue: StepQueue? = nil,
         on executor: StepExecutor? = nil,
         _ body: @escaping @Sendable () async throws -> Void
     ) async throws {
         let _: Nothing = try await step(
-            .step(name, id: id?.description, isReadOnly: isReadOnly), timeout, retry, queue, executor,
+            .step(name, id: id?.description, formerNames: formerNames, isReadOnly: isReadOnly), timeout, retry, queue,
+            executor,
             withoutKeyAndResult(body))
     }
 

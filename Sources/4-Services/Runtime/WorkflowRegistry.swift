@@ -108,7 +108,13 @@ public struct WorkflowRegistry: Sendable {
 
     /// Registers a workflow that is a type, or a class of objects. A node does not start with two different types of one name and version.
     public mutating func register<W: Workflow>(_ workflow: W) {
-        let (type, version) = (W.workflowType, W.version)
+        for type in [W.workflowType] + W.formerNames { register(workflow, as: type) }
+        declarations.add(W.self)
+        if W.self != ChildBatch.self { register(ChildBatch()) }
+    }
+
+    private mutating func register<W: Workflow>(_ workflow: W, as type: String) {
+        let version = W.version
         if let other = definitions[type]?[version]?.swiftType, other != W.self {
             typeConflict =
                 "\(String(reflecting: other)) and \(String(reflecting: W.self)) are both registered as workflow \"\(type)\" "
@@ -117,8 +123,7 @@ public struct WorkflowRegistry: Sendable {
         if let (definition, mistake) = (workflow as? any DurableObject)?.definition {
             definitions[type, default: [:]][version] = definition
             typeConflict = mistake ?? typeConflict
-            declarations.add(W.self)
-            return register(ChildBatch())
+            return
         }
         definitions[type, default: [:]][version] = WorkflowDefinition(
             body: { context, input in
@@ -129,8 +134,6 @@ public struct WorkflowRegistry: Sendable {
             mistake: W.mistakeInChoice ?? W.mistakeInLimit,
             strictness: Strictness(of: W.self),
             swiftType: W.self, inputReader: InputReader(W.Input.self))
-        declarations.add(W.self)
-        if W.self != ChildBatch.self { register(ChildBatch()) }
     }
 
     public var types: [String] { definitions.keys.ordered().filter { $0 != ChildBatch.workflowType } }

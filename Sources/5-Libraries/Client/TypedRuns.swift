@@ -50,7 +50,7 @@ extension WorkflowClient {
         try requireExact(input, for: W.self, "the input")
         do throws(WorkflowCallError) {
             let started = try await begin(
-                W.workflowType, version: W.version, input, id: id, requestID: requestID,
+                W.workflowType, formerNames: W.formerNames, version: W.version, input, id: id, requestID: requestID,
                 options.keyed(for: W.self, input))
             return StartedWorkflow(client: self, workflowID: started.workflowID, runID: started.runID)
         } catch {

@@ -115,7 +115,8 @@ extension WorkflowClient {
     }
 
     func begin(
-        _ type: String, version: UInt32, _ input: some Sendable, id: String, requestID: String, _ options: StartOptions
+        _ type: String, formerNames: [String] = [], version: UInt32, _ input: some Sendable, id: String,
+        requestID: String, _ options: StartOptions
     ) async throws(WorkflowCallError) -> StartWorkflowResponse {
         let request = StartWorkflowRequest(
             workflowID: id, type: type, version: version, input: try await stored(input, "the input"),
@@ -124,10 +125,12 @@ extension WorkflowClient {
         do throws(WorkflowCallError) {
             return try await startWorkflow(request)
         } catch {
-            guard error.isUsedID, options.idReuse == nil,
-                let run = try await runStarted(as: type, with: input, id: id)
-            else { throw error }
-            return StartWorkflowResponse(workflowID: id, runID: run.runID, runUUID: run.runUUID)
+            guard error.isUsedID, options.idReuse == nil else { throw error }
+            for name in [type] + formerNames {
+                guard let run = try await runStarted(as: name, with: input, id: id) else { continue }
+                return StartWorkflowResponse(workflowID: id, runID: run.runID, runUUID: run.runUUID)
+            }
+            throw error
         }
     }
 

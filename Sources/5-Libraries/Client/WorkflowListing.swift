@@ -15,9 +15,16 @@ extension WorkflowClient {
     public func workflows(
         of workflow: (any Workflow.Type)? = nil, status: WorkflowStatus? = nil, where filter: WorkflowFilter = ""
     ) -> WorkflowListing {
-        WorkflowListing(
-            client: self,
-            request: ListWorkflowsRequest(type: workflow?.workflowType ?? "", status: status, query: filter.text))
+        var request = ListWorkflowsRequest(type: workflow?.workflowType ?? "", status: status, query: filter.text)
+        if let workflow, !workflow.formerNames.isEmpty {
+            let types = ([workflow.workflowType] + workflow.formerNames).map { name -> WorkflowFilter in
+                "WorkflowType = \(name)"
+            }
+            let conditions = [types.map(\.text).joined(separator: " OR "), filter.text].filter { !$0.isEmpty }
+            request.type = ""
+            request.query = conditions.map { "(\($0))" }.joined(separator: " AND ")
+        }
+        return WorkflowListing(client: self, request: request)
     }
 }
 

@@ -27,7 +27,7 @@ class Generator:
     def __init__(self, seed, language):
         self.random, self.language = random.Random(seed), language
         self.numbers = itertools.count(1)
-        self.purpose = self.weighted({"plain": 4, "cancel": 5, "timeout": 1, "edit": 6, "block": 3, "feed": 1})
+        self.purpose = self.weighted({"plain": 4, "cancel": 5, "timeout": 1, "edit": 6, "mend": 2, "block": 3, "feed": 1})
 
     def weighted(self, weights):
         return self.random.choices(list(weights), list(weights.values()))[0]
@@ -172,17 +172,29 @@ class Generator:
                 self.random.choice(nodes)["edit"] = kind
         program += [self.node("receive") if self.chance(0.5) else self.step(context, "hold"), self.step(context, "succeed")]
 
+    def mendable_edit(self, program):
+        """Adds, removes or renames a step. In a loop it has an id, so that one line suits all iterations."""
+        sequence = self.random.choice(list(self.lone_sequences(program, ("saga", "catch", "loop", "finally"))))
+        node = self.step(Context(is_in_saga=True), self.random.choice(["succeed", "succeed", "hold", "outage"]))
+        if sequence is not program:
+            node["name"] = self.random.choice(STEP_NAMES)
+        node["edit"] = self.random.choice(["insert", "remove", "rename" if "name" in node else "change id"])
+        self.insert(sequence, node)
+        program += [self.node("receive") if self.chance(0.5) else self.step(Context(), "hold"), self.step(Context(), "succeed")]
+
     def program(self):
         while len(list(programs.walk(program := self.sequence(Context(), 2, 4)))) > OPERATION_COUNT_MAX:
             self.numbers = itertools.count(1)
         if self.purpose == "edit":
             self.edit(program)
+        elif self.purpose == "mend":
+            self.mendable_edit(program)
         elif self.chance(0.15):
             index = self.random.randrange(len(program))
             program[index:] = [self.node("continue", body=program[index:])]
         if self.purpose == "block":
             self.insert(self.random.choice(list(self.lone_sequences(program, ("saga", "catch", "continue")))), self.blocker())
-        if self.purpose != "edit" and program[-1]["op"] != "continue":
+        if self.purpose not in ("edit", "mend") and program[-1]["op"] != "continue":
             program.append(self.step(Context(), "succeed"))
         return program
 
@@ -191,6 +203,8 @@ class Generator:
         if self.purpose == "edit":
             first = self.weighted({"kill": 1, "beside": 2, "deploy": 4, "rollback": 1})
             last = "rollback" if first == "rollback" or self.chance(0.4) else "deploy"
+        elif self.purpose == "mend":
+            first, last = "deploy", "mend"
         elif self.chance(0.2):
             first = last = "calm"
         else:
@@ -202,6 +216,9 @@ class Generator:
         """The first gates open with the start, so that the disturbances meet the run at any point. The others open later."""
         gates = [{"do": "open", "gate": node["label"]} for node in programs.walk(program) if programs.is_gate(node)]
         early_count = self.random.randint(0, len(gates))
+        if self.purpose == "mend":
+            early_count = len(gates) - 1 if self.chance(0.6) else min(early_count, len(gates) - 1)
+            return [{"at": "deploy ahead", **action} for action in [{"do": "start"}, *gates[:early_count]]]
         if self.purpose in ("edit", "block") and self.chance(0.7):
             # The run rests at the edited step, or beyond it.
             labels, edited = [gate["gate"] for gate in gates], (programs.edited(program) or {}).get("label")

@@ -5,7 +5,7 @@ import copy
 HOUR_MS = 3_600_000
 # The stages of a round, in their order. Leases are short up to `kill`, and afterwards so long that a busy machine loses none.
 LOSSES = "freeze", "leader", "kill"
-DEPLOYS = "beside", "deploy", "rollback", "redeploy"
+DEPLOYS = "beside", "deploy", "rollback", "redeploy", "mend"
 STAGES = *LOSSES, "stop", *DEPLOYS, "calm"
 # A stage lets the runs rest after the actions `ahead`, disturbs directly after those of `busy`, and recovers after those of `during`.
 TIMES = "ahead", "busy", "during"

@@ -10,7 +10,7 @@ import time
 
 import diagnosis_pb2 as diagnosis
 
-from contract import programs
+from contract import mending, programs
 from contract.fleet import LONG_LEASE_SECONDS, SHORT_LEASE_SECONDS, Fleet
 from contract.judge import rules
 from contract.judge.evidence import Evidence
@@ -39,14 +39,34 @@ class Round:
         """With one voter, the stage `leader` restarts the whole cluster. `cache` is the option of the SDKs' workers."""
         self.runtime, self.voter_count = runtime, voter_count
         self.cases = {f"case-{number}": case for number, case in enumerate(cases)}
+        # The names of each case and its companions, its own first.
+        self.families = [[name] for name in self.cases]
+        for family, case in zip(self.families, cases, strict=True):
+            for companion in mending.companions(case):
+                family.append(f"case-{len(self.cases)}")
+                self.cases[family[-1]] = companion
+        self.plan_path, self.cache = folder / "plan.json", cache
         (folder / "gates").mkdir(parents=True)
         self.ledger = Ledger(folder / "ledger")
         self.fleet = Fleet(runtime, program, folder, self.ledger)
         self.runs = Runs(self.cases, runtime.startswith("swift"), folder, self.ledger)
-        (folder / "plan.json").write_text(json.dumps(self.runs.plan() | {"cache": cache}))
+        self.write_plan()
         self.results, self.version = {}, "old"
         # The cases whose scripts have ended, and which have no verdict yet. An edited one may wait for the other version.
         self.finishing = set()
+
+    def write_plan(self):
+        """The mended code follows the last message of each case's own run on the new code."""
+        messages = {}
+        for family in self.families:
+            checks = [entry for entry in self.ledger.by_case[family[0]] if entry["event"] == "checked"]
+            messages |= dict.fromkeys(family, checks[-1]["message"]) if checks and len(family) > 1 else {}
+        self.plan_path.write_text(json.dumps(self.runs.plan(messages) | {"cache": self.cache}))
+
+    def result_of(self, family):
+        """A companion's violation counts for its case, which alone can be stored and shrunk."""
+        results = [self.results[name] for name in family]
+        return dataclasses.replace(next((one for one in results if one.violation), results[0]), case=results[0].case)
 
     def play(self):
         """The result of each case, in their order."""
@@ -59,7 +79,7 @@ class Round:
         finally:
             self.fleet.end()
             self.ledger.close()
-        return [self.results[name] for name in self.cases]
+        return [self.result_of(family) for family in self.families]
 
     async def play_stages(self, stages):
         async with self.runs.app.connect(self.fleet.addresses, timeout=PATIENCE):
@@ -104,7 +124,9 @@ class Round:
         else:
             await wait(fleet.stop, signal.SIGKILL if stage == "kill" else signal.SIGTERM)
             if stage in programs.DEPLOYS:
-                self.version = "old" if stage == "rollback" else "new"
+                self.version = {"rollback": "old", "mend": "mended"}.get(stage, "new")
+                if stage == "mend":
+                    self.write_plan()
                 await self.check()
             yield
             fleet.lease = LONG_LEASE_SECONDS
@@ -217,7 +239,7 @@ class Round:
         violation = rules.broken_invariant(evidence)
         if waits and not violation:
             needs_other_version = programs.edited(case["program"]) and check and check["verdict"] != "continues"
-            if needs_other_version and stage != "redeploy" and ending.wait in ("stalled", "stuck"):
+            if needs_other_version and stage not in ("redeploy", "mend") and ending.wait in ("stalled", "stuck"):
                 return True
         if waits and not (violation or is_final) and rules.verdict(evidence):
             return False

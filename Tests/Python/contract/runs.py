@@ -11,7 +11,7 @@ import raftoral
 import raftoral_pb2 as pb
 from diagnosis_pb2_grpc import DiagnosisServiceStub
 
-from contract import programs
+from contract import mending, programs
 from contract.judge.evidence import Ending
 from support.nodes import PATIENCE, wait_for
 
@@ -43,12 +43,16 @@ class Runs:
             self.places[name] = f"contract-{number // FUNCTION_COUNT_MAX}", f"program-{number % FUNCTION_COUNT_MAX}"
         self.accounts = self.app.remote_object("Account", queue=SWIFT_QUEUE if is_swift else "contract-0")
 
-    def plan(self):
-        """What the interpreters read. The first function and the first queue serve children and objects."""
+    def plan(self, messages):
+        """What the interpreters read. The first function and the first queue serve children and objects.
+
+        `messages` has the stalls from which the mended code of a case gets its lines.
+        """
         functions = sorted({("contract-0", "program"), *self.places.values()})
         cases = {
             name: {"isFed": self.is_fed(name)}
             | {one: programs.bodies(programs.version_of(case["program"], one)) for one in ("old", "new")}
+            | {"mended": programs.bodies(mending.mended(case["program"], messages.get(name)))}
             for name, case in self.cases.items()
         }
         return {"queues": sorted({queue for queue, _ in functions}), "functions": functions, "cases": cases}

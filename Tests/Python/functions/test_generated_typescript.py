@@ -50,5 +50,5 @@ def test_the_single_rules_hold(program, processes, address, tmp_path, monkeypatc
     monkeypatch.setenv("RELEASED", unpacked("0.5.0", tmp_path))
     monkeypatch.setenv("FORMAT_2", unpacked("0.6.0", tmp_path))
     monkeypatch.setenv("PREVIOUS", unpacked("0.7.0", tmp_path))
-    for name in "blocks.test.js", "ends.test.js", "keys.test.js", "replay.test.js", "types.test.js", "unfit.test.js", "upgrade.test.js":
+    for name in (f"{topic}.test.js" for topic in ("bad_deploys", "blocks", "ends", "keys", "replay", "types", "unfit", "upgrade")):
         assert "# fail 0" in output(tmp_path, *node_command(), "--test-reporter=tap", FOLDER / name)

@@ -200,6 +200,6 @@ final class InterruptionTests: XCTestCase {
         cluster.run(until: .milliseconds(ReplayGate.awayMillisecondsMax - 1))
         XCTAssertEqual(try cluster.run(id).stalled, "")
         cluster.run(until: .milliseconds(ReplayGate.awayMillisecondsMax + 1_000))
-        XCTAssertTrue(try cluster.run(id).stalled.hasSuffix("waits for something else before it"))
+        XCTAssertTrue(try cluster.run(id).stalled.contains("waits for something else before it. One version"))
     }
 }

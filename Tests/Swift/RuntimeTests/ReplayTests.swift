@@ -209,8 +209,9 @@ final class ReplayTests: XCTestCase {
         let reason =
             "determinism violation at position 1: the history holds the step \"second\", "
             + "the code asks for the step \"other\""
-        XCTAssertEqual(try cluster.run(id).stalled, reason)
-        XCTAssertEqual(cluster[2].messages, ["\(id): \(reason)"])
+        let stalled = try cluster.run(id).stalled
+        XCTAssertTrue(stalled.hasPrefix(reason + ". One version of the code can finish"), stalled)
+        XCTAssertEqual(cluster[2].messages, ["\(id): \(stalled)"])
         XCTAssertEqual(try cluster.run(id).status, .running)
         XCTAssertEqual(ledger.all, ["cancelled", "cancelled"], "by the death of node 1, and by the stall")
         XCTAssertEqual(cluster[2].runtime?.executingRunCount, 0)
@@ -241,9 +242,8 @@ final class ReplayTests: XCTestCase {
         try cluster.restart(1)
         try cluster.changeOwner(id, to: 1)
         cluster.run()
-        XCTAssertEqual(
-            try cluster.run(id).stalled,
-            "determinism violation at position 1: the history holds the step \"s1\", the code ends before it")
+        let reason = "determinism violation at position 1: the history holds the step \"s1\", the code ends before it"
+        XCTAssertTrue(try cluster.run(id).stalled.hasPrefix(reason + ". One version of the code can finish"))
     }
 
     func test_aRecordedValueThatDoesNotFitStallsTheRun() throws {

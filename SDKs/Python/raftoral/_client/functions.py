@@ -70,12 +70,12 @@ def check_key(function: Target, key: KeyFunction) -> None:
 
 async def check_owner(client: Client, function: Target, run: pb.WorkflowExecutionInfo, remedy: str, is_start: bool = False) -> None:
     """Refuses the run of another function. A Temporal workflow may continue as another, so its first run counts, too."""
-    wanted, workflow_id = (function.name, function._queue), run.execution.workflow_id
+    wanted, workflow_id = [(name, function._queue) for name in function._names], run.execution.workflow_id
     # The id of a call belongs to its key, whichever queue has served it.
-    if (run.type.name, run.task_queue) == wanted or (function._callee and run.type.name == function.name):
+    if (run.type.name, run.task_queue) in wanted or (function._callee and run.type.name == function.name):
         return
     first = await find_run(client, workflow_id, run.first_run_id)
-    if not first or (first.type.name, first.task_queue) != wanted:
+    if not first or (first.type.name, first.task_queue) not in wanted:
         message = (
             f"the id {workflow_id!r} belongs to a run of '{run.type.name}' in the queue '{run.task_queue}', "
             f"and not of '{function.name}' in '{function._queue}': {remedy}"

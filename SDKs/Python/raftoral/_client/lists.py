@@ -69,7 +69,7 @@ class Selection:
         if status is not None and status not in _STATUSES.values():
             raise UsageError(f"there is no status {status!r:.100}: use one of {', '.join(_STATUSES.values())}")
         self.client, self.status = client, status
-        own = conditions({"WorkflowType": function.name, "TaskQueue": function._queue})
+        own = conditions({"WorkflowType": list(function._names) if function._former_names else function.name, "TaskQueue": function._queue})
         self.common = " AND ".join(own + conditions({} if where is None else where))
 
     async def count(self) -> int:

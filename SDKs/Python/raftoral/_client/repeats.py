@@ -95,7 +95,7 @@ async def join(client: Client, function: Target, workflow_id: str, run_id: str, 
     difference = "another method or input" if is_refused else ""
     if run and (start := await _start_of(client, run)):
         first = await client.decoded(start.input)
-        if start.workflow_type.name != function.name:
+        if start.workflow_type.name not in function._names:
             difference = f"the function '{start.workflow_type.name}'"
         elif function._callee and (method := values.unpack(first)) != function._callee.method:
             difference = f"the method {method!r:.130}"

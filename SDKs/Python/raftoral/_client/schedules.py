@@ -51,6 +51,8 @@ def _schedule(function: Target, when: str | timedelta, action: pb.NewWorkflowExe
 def declared_schedule(function: Target, when: str | timedelta) -> pb.CreateScheduleRequest:
     """The memo has the times, by which `store_declared` tells whether the code has changed them."""
     check_cron(function, when)
+    # Under another name it would be a second schedule, without the pause and the missed times of the first.
+    function = function._named(function._former_names[0]) if function._former_names else function
     app, schedule_id = function._app, f"{function._app.queue}/{function.name}"
     key = function._key_of((), {})
     declared = values.pack(str(when) if key is None else f"{when} for {key}").payloads[0]
@@ -86,7 +88,7 @@ async def _describe_own(client: Client, function: Target, id: str) -> pb.Describ
     client.check_caller()
     known = await client.channel.exchange(pb.DescribeSchedule, pb.DescribeScheduleRequest(namespace=client.settings.namespace, schedule_id=id))
     action = known.schedule.action.start_workflow
-    if (action.workflow_type.name, action.task_queue.name) != (function.name, function._queue):
+    if action.workflow_type.name not in function._names or action.task_queue.name != function._queue:
         raise UsageError(
             f"the schedule {id!r} starts '{action.workflow_type.name}' in the queue '{action.task_queue.name}', "
             f"and not '{function.name}' in '{function._queue}': choose another id"
@@ -97,7 +99,7 @@ async def _describe_own(client: Client, function: Target, id: str) -> pb.Describ
 def _check(function: Target, id: str, when: str | timedelta) -> None:
     if unfit := function._options.keys() & {"id", "reuse", "delay", "signal"}:
         raise UsageError(f"the schedule {id!r} cannot have the option {min(unfit)}, which is for a single start: leave it out")
-    if id == f"{function._queue}/{function.name}":
+    if id in (f"{function._queue}/{name}" for name in function._names):
         raise UsageError(f"the id {id!r} is reserved for the schedule that the function declares: choose another one")
     if not isinstance(when, str | timedelta):
         raise UsageError(

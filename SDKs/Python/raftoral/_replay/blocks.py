@@ -26,7 +26,7 @@ class Undo(Calls):
         self._run.check_access()
         if self._undo is not None:
             self._run.refuse("a compensation is never undone: remove its option undo")
-        self._saga.register((body, args, kwargs), self._options, self._name, self._id)
+        self._saga.register((body, args, kwargs), self._options, self._name, self._id, self._former_names)
 
     def undo_call(self, method: TypedDefinition[P, object], /, *args: P.args, **kwargs: P.kwargs) -> None:
         """Registers the call of an object as a compensation: `saga.undo_call(add.of("ada"), 5)`.

@@ -3,7 +3,7 @@
 import contextvars
 import functools
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
+from typing import Any, Literal, ParamSpec, TypeVar, Unpack, cast, overload
 
 from .._errors import CallError, UsageError
 from .._wire import schema as pb
@@ -17,7 +17,7 @@ from .loop import Future, current_task
 from .object_ids import object_id
 from .objects.calls import prepare_call
 from .operations import Activity, Child, Step, StepOptions, now
-from .options import CallOptions, checked, id_text, step_name, take_place
+from .options import CallOptions, checked, checked_names, id_text, recorded_name, step_name, take_place
 from .run import Run
 from .saga import SagaState, innermost_saga, is_within_saga
 
@@ -49,6 +49,7 @@ class Calls:
     # Gets the usage that an agent's step has stored with its result.
     _add_usage: Callable[[Any], object] | None = None
     _id: str | None = None
+    _former_names: tuple[str, ...] = ()
     _is_own = False
     _undo: Callable[[Any], object] | None = None
 
@@ -62,6 +63,7 @@ class Calls:
     def _with(self, kind: type[C], options: CallOptions) -> C:
         calls = kind(self._run, checked(self._options, options), options.get("name", self._name), self._saga)
         calls._id = id_text(self._run, options["id"]) if "id" in options else self._id
+        calls._former_names = checked_names(options["former_names"]) if "former_names" in options else self._former_names
         calls._undo = options.get("undo", self._undo)
         return calls
 
@@ -104,7 +106,9 @@ class Calls:
         saga = self._saga.admit(name) if self._saga else None
         # No code can give an id to the SDK's own steps, and a middleware may read the key of each.
         is_own = body is now or self._is_own
-        step = Step(run, take_place(run, name, self._id, is_own), self._type_name or name, (body, args, kwargs))
+        kept_name = recorded_name(run, (name, *self._former_names), self._id) if self._former_names else name
+        place = take_place(run, kept_name, self._id, is_own)
+        step = Step(run, place, self._type_name or name, (body, args, kwargs), None if kept_name == name else kept_name)
         step.options = self._options
         step.hint = hint
         step.variables = variables
@@ -142,7 +146,8 @@ class Calls:
         packed = run.stored(run.rules.pack_all, args, what=f"the input of {name}")
         current_task(run).drop_undos()
         saga = self._saga.admit(name) if self._saga else None
-        activity = Activity(run, take_place(run, self._name or name).text, name)
+        names = self._name or name, *self._former_names
+        activity = Activity(run, take_place(run, recorded_name(run, names, None) if self._former_names else names[0]).text, name)
         activity.options, activity.input = self._options, packed
         return run.convert(run.rules.unpack, await (saga.perform(activity) if saga else activity), Any, f"the result of {name}")
 
@@ -157,7 +162,18 @@ def as_child(run: Run, function: object) -> Definition:
     run.check_access()
     if not isinstance(function, Definition):
         run.refuse(f"{function!r:.80} cannot be a child: give a durable function, or a method with its key, as in add.of(key)")
-    return function
+    return as_recorded(run, function, "child") if function._former_names else function
+
+
+def as_recorded(run: Run, function: Definition, kind: Literal["child", "map"]) -> Definition:
+    """A run that has started a function under a former name keeps that name, from which the ids and keys of its children derive."""
+
+    def is_recorded(name: str) -> bool:
+        return f"map {name}-1" in run.pins if kind == "map" else run.past is not None and f"child {name}" in run.past.child_names
+
+    if (key := (kind, *function._names)) not in run.kept_names:
+        run.kept_names[key] = next(filter(is_recorded, function._names), function.name)
+    return function._named(run.kept_names[key])
 
 
 def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: dict[str, Any], is_awaited: bool) -> Child:

@@ -30,6 +30,7 @@ from .loop import current_task
 from .maps.batches import Batches
 from .maps.plan import plan_map
 from .operations import TIMER_SECONDS_MIN, CancelRequest, now
+from .options import counted_name, first_unreached, id_text, step_name
 from .run import ContinueAsNew, Run
 from .saga import SagaState, is_within_saga
 from .signals import NOTHING, awaited_names
@@ -235,10 +236,23 @@ class Context(Calls):
         """
         return Saga(SagaState(self._run, is_detached=detached))
 
-    def patched(self, name: str) -> bool:
-        """Guards a code change: False if the run passed this point before the patch existed. Constant within a run."""
-        self._run.check_access()
-        return self._run.patches.ask(self._run, name)
+    def patched(self, name: str, *, step: str | Callable[..., object] | None = None, id: str | int | UUID | None = None) -> bool:
+        """Guards a code change: False if the run passed this point before the patch existed. Without `step`, constant within a run.
+
+        `step` is the name or the function of a step that only the new branch has, and `id` its id, if it has one. The patch is then
+        also true if the history has that step and the code has not reached it, as for runs that passed the change without a patch.
+        Each such call decides anew: `if ctx.patched("add-mail", step="mail", id=order.id): ...`.
+        """
+        run = self._run
+        run.check_access()
+        if step is not None:
+            step, step_id = step if isinstance(step, str) else step_name(run, step), None if id is None else id_text(run, id)
+            return run.patches.ask_with_step(run, (name, counted_name(step), step_id), bool(first_unreached(run, step, step_id)))
+        if id is not None:
+            run.refuse(f"the patch '{name}' has an id, which is that of a step: also give it step=")
+        if not (answer := run.patches.ask(run, name)):
+            run.patches.last_declined = name, run.read_id
+        return answer
 
     def deprecate_patch(self, name: str) -> None:
         """Replaces `patched` once only the new branch remains. A run that has taken the old one stalls."""

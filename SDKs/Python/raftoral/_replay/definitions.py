@@ -2,7 +2,7 @@
 
 import contextvars
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, ParamSpec, Protocol, TypedDict, TypeVar
+from typing import Any, ParamSpec, Protocol, Self, TypedDict, TypeVar
 
 from .. import _values as values
 from .._values import LENIENT, STRICT, Attributes, Key, Rules, StateType, key_attribute, key_text, pack_attributes
@@ -42,6 +42,7 @@ class Definition:
 
     _is_remote = _has_limit = False
     _remote_hint: Any = Any
+    _former_names: tuple[str, ...] = ()
     _key: KeyFunction | None = None
     # Only a method that is bound to a key has it.
     _callee: Callee | None = None
@@ -60,6 +61,16 @@ class Definition:
     def _copy_as(self, kind: type[T]) -> T:
         copy = object.__new__(kind)
         copy.__dict__ = self.__dict__.copy()
+        return copy
+
+    @property
+    def _names(self) -> tuple[str, ...]:
+        """All names that its runs and schedules may have."""
+        return self.name, *self._former_names
+
+    def _named(self, name: str) -> Self:
+        copy = self._copy_as(type(self))
+        copy.name = name
         return copy
 
     def _hint_for(self, rules: Rules) -> Any:

@@ -9,15 +9,18 @@ from collections.abc import Sequence
 from typing import Any
 
 from .. import _values as values
+from .._errors import Mismatch
 from .._values import LENIENT, STRICT, recorded_rules
 from .._wire import schema as pb
 from .._wire.names import MAP_NAME, PIN_MARKER, SEEN_MARKER, UNFIT_MARKER, WAIT_MARKER, WAKE_SIGNAL
+from .advice import advise
 from .definitions import ClassDefinition
 from .events import HANDLERS, mismatch
 from .maps.batch import BATCH_FUNCTION
 from .objects.holder import Holder
 from .operations import Timer, recorded_id
 from .order import Order
+from .past import Past
 from .run import Run
 from .state import changed, marker
 from .wakeups import Wakeup
@@ -53,13 +56,15 @@ def feed(run: Run, events: Sequence[pb.HistoryEvent], audit: "Audit | None" = No
     kinds = [event.event_type for event in events]
     # A workflow task has decided on all events before its completion.
     decided_count = len(kinds) - kinds[::-1].index(_COMPLETED) if _COMPLETED in kinds else 0
+    if decided_count and (audit or not run.read_id):
+        run.past = Past(events, run.places)
     if not run.read_id:
         audit = _look_ahead(run, events, kinds)
     elif audit:
         _learn_records(run, events, kinds, audit)
     first_id = events[0].event_id if events else 0
     read_count = max(run.read_id + 1 - first_id, 0)
-    run.feeder = threading.get_ident()
+    run.feeder, woken_id = threading.get_ident(), 0
     try:
         for index, kind in enumerate(kinds[read_count:], read_count):
             event_id = first_id + index
@@ -74,6 +79,7 @@ def feed(run: Run, events: Sequence[pb.HistoryEvent], audit: "Audit | None" = No
                     run.lost_wakeups.before(run, event_id)
                 known[1](run, getattr(events[index], known[0]), event_id)
                 if run.ready:
+                    woken_id = event_id
                     # A live update runs before its event exists.
                     if kind != _ACCEPTED:
                         run.event = events[index]
@@ -82,10 +88,14 @@ def feed(run: Run, events: Sequence[pb.HistoryEvent], audit: "Audit | None" = No
                         run.lost_wakeups.after(run, is_rival=kind in (pb.EVENT_TYPE_TIMER_FIRED, _SIGNALED))
                 if audit:
                     audit.follow(kind, events[index])
+        if audit:
+            audit.end(is_closed=kinds[-1] in OWN_ENDS)
+    except Mismatch as error:
+        if run.past:
+            advise(run, run.past, woken_id, error)
+        raise
     finally:
-        run.feeder = None
-    if audit:
-        audit.end(is_closed=kinds[-1] in OWN_ENDS)
+        run.feeder = run.past = None
     run.is_replaying = False
     return audit
 

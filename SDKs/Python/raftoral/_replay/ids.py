@@ -82,6 +82,9 @@ class Places:
         self.recorded.add(place)
         self.recorded_by_id.setdefault(step_id, []).append(place)
 
+    def has_taken(self, name: str, number: int) -> bool:
+        return _place(name, number) in self.taken if self.recorded else number <= self.counts.get(name, 0)
+
     def take(self, run: RunState, name: str, step_id: str | None, is_always_keyed: bool) -> Place:
         name = well_formed(name)
         number = self.counts[name] = self.counts.get(name, 0) + 1

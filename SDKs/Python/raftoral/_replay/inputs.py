@@ -11,7 +11,7 @@ from .._wire import schema as pb
 from .definitions import Definition
 from .state import RunState
 
-WAIT_REMEDY = "It waits for a worker that can take it: deploy one, or cancel it if it is a mistake"
+WAIT_REMEDY = "It waits for a worker that can take it: deploy one, which after a rollback is the newer code, or cancel it if it is a mistake"
 
 
 def pack_for_start(run: RunState, function: Definition, args: Sequence[object], kwargs: dict[str, Any]) -> tuple[pb.Payloads, str]:

@@ -137,8 +137,8 @@ class Step(Activity):
     """Its input is a random ticket, by which a worker knows that its closure is of the same history as the task."""
 
     __slots__ = (
-        "call", "compensation", "digest", "has_other_arguments", "hint", "is_clock", "is_eager", "needs_thread", "place",
-        "ticket", "variables",
+        "call", "compensation", "digest", "former_name", "has_other_arguments", "hint", "is_clock", "is_eager", "needs_thread",
+        "place", "ticket", "variables",
     )  # fmt: skip
     call: Call
     needs_thread: bool
@@ -147,8 +147,9 @@ class Step(Activity):
     # Of a bound step, also if it was cancelled too late.
     stored_result: pb.Payloads | None = None
 
-    def __init__(self, run: RunState, place: Place, name: str, call: Call) -> None:
+    def __init__(self, run: RunState, place: Place, name: str, call: Call, former_name: str | None = None) -> None:
         Activity.__init__(self, run, place.text, name)
+        self.former_name = former_name
         self.place = place
         self.hint: Any = Any
         self.ticket = self.digest = b""
@@ -160,6 +161,10 @@ class Step(Activity):
         # The digest is taken at once, because the arguments may change later. A step with an id may be recorded without it.
         if run.rules.compares_arguments and (place.step_id is None or run.is_replaying):
             body_name = f"\n{qualified_name(call[0])}" if run.rules.compares_bodies else ""
+            if former_name:
+                # The run keeps this name for the step, and so for a body that has the name of its step.
+                body_name = body_name.removesuffix(name) + former_name if body_name.endswith((f"\n{name}", f".{name}")) else body_name
+                name = former_name
             self.digest = digest_of(run.original_id + name + body_name, *call, run.rules.has_lenient_digests)
 
     @property
@@ -218,6 +223,8 @@ class Compensation:
     options: StepOptions
     serial: int
     saga: object
+    # The run keeps it in the place of `name`.
+    former_name: str | None = None
     undone: Step | None = None
     # It is the option `undo` of that step, and gets its result.
     is_bound: bool = False

@@ -29,6 +29,7 @@ from .maps.messages import MapState
 from .objects.holder import Holder
 from .operations import Timer
 from .order import Order
+from .past import Past
 from .patches import Patches
 from .signals import Signal, Signals
 from .state import RunState
@@ -92,6 +93,8 @@ class Run(RunState):
     was_woken_from_outside = False
     wakeup_count = 0
     result_hint: Any = Any
+    # Only a replay has it.
+    past: Past | None = None
     # Only the call of an object has it.
     holder: Holder | None = None
     # The ids of the objects that it holds, or an ancestor that waits for it.
@@ -125,6 +128,11 @@ class Run(RunState):
     @functools.cached_property
     def patches(self) -> Patches:
         return Patches()
+
+    @functools.cached_property
+    def kept_names(self) -> dict[tuple[str, ...], str]:
+        """The name that the run keeps for a renamed step, child or map, by its kind and all its names."""
+        return {}
 
     @functools.cached_property
     def maps(self) -> MapState:
@@ -383,9 +391,12 @@ class Run(RunState):
             values.put(carried.SerializeToString(), header.fields[SIGNALS_HEADER])
         fields = self.attributes | key_attribute(self.flow_key if key is None else key)
         attributes = {"indexed_fields": fields} if fields else None
+        # A run that has begun under a former name continues under today's.
+        renamed = {"name": self.function.name} if self.function._former_names else None
         return command(
-            "continue_as_new_workflow_execution", input=arguments, header=header, search_attributes=attributes, memo=self.memo
-        )
+            "continue_as_new_workflow_execution", input=arguments, header=header, search_attributes=attributes, memo=self.memo,
+            workflow_type=renamed,
+        )  # fmt: skip
 
     def evict(self) -> None:
         self.is_eviction_due = bool(self.hold_count)

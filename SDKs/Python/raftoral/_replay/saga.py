@@ -13,7 +13,7 @@ from .internals import running_loop
 from .loop import Task, current_task, scopes
 from .objects.calls import ObjectCall, prepare_call
 from .operations import Activity, Call, CompensatingCall, Compensation, Step, StepOptions
-from .options import step_name, take_place
+from .options import recorded_name, step_name, take_place
 from .run import Run
 
 _NESTING_REMEDY = (
@@ -106,7 +106,7 @@ class SagaState:
             for saga in self.lineage():
                 del saga.work[work]
 
-    def register(self, call: Call, options: StepOptions, chosen_name: str | None, step_id: str | None) -> None:
+    def register(self, call: Call, options: StepOptions, chosen_name: str | None, step_id: str | None, former_names: tuple[str, ...]) -> None:
         run, task = self.run, current_task(self.run)
         if self not in task.current_scopes() or self not in run.sagas:
             run.refuse(
@@ -115,8 +115,10 @@ class SagaState:
         name = chosen_name or step_name(run, call[0])
         if self.parent:
             self.admit(name)
-        place = take_place(run, f"undo {name}", step_id, is_always_keyed=True)
+        kept_name = recorded_name(run, (name, *former_names), step_id, "undo ") if former_names else name
+        place = take_place(run, f"undo {kept_name}", step_id, is_always_keyed=True)
         compensation = Compensation(name, place, call, options, next(run.serials), self)
+        compensation.former_name = None if kept_name == name else kept_name
         self.compensations.append(compensation)
         task.undos.append(compensation)
 
@@ -141,10 +143,11 @@ class SagaState:
             run.refuse(f"{step.id} has the options read_only and undo, but a step that only reads has nothing to undo: remove one")
         step.is_bound = step.is_in_saga = True
         options = step.options._replace(attempts=None, on_max_attempts=None)
-        place = take_place(run, name, step.place.step_id, is_always_keyed=True)
+        place = take_place(run, f"undo {step.former_name or step.name}", step.place.step_id, is_always_keyed=True)
         compensation = Compensation(name, place, (body, (), {}), options, next(run.serials), self)
         compensation.undone, compensation.is_bound = step, True
         compensation.variables = step.variables
+        compensation.former_name = step.former_name and f"undo {step.former_name}"
         if not _takes_result(body):
             run.refuse(
                 f"the option undo of {step.id} must be a function of the step's result: write undo=refund, "
@@ -230,7 +233,7 @@ class SagaState:
             run, stored = self.run, undone.stored_result
             result = None if stored is None else run.convert(run.rules.step_result, undone.id, stored, undone.hint, run)
             compensation.call = compensation.call[0], (result,), {}
-        step = Step(self.run, compensation.place, compensation.name, compensation.call)
+        step = Step(self.run, compensation.place, compensation.name, compensation.call, compensation.former_name)
         step.options = compensation.options
         step.compensation = compensation
         step.is_in_saga = self.run.rules.has_safe_ends

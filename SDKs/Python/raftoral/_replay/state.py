@@ -23,6 +23,11 @@ from .room import Room
 SUMMARY_BYTE_COUNT_MAX = 300
 # The replay of an export has no server to ask.
 _ASSUMED_LIMITS = WorkerLimits(pauses_steps=True, compensates_timeouts=True, delays_children=True)
+CHANGE_REMEDY = (
+    "If its steps have changed, restore the former code, or guard the change with ctx.patched. Runs that have passed the change "
+    "without a patch need the changed code, so serve both until one kind has ended"
+)
+UNORDERED_REMEDY = "Without a deploy, look for unordered or random code, also in libraries: a loop over a set, jitter, or the clock"
 R = TypeVar("R")
 Arguments = TypeVarTuple("Arguments")
 
@@ -43,11 +48,10 @@ def marker(name: str, summary: str | None = None, **details: pb.Payloads) -> pb.
 
 def changed(event_id: int, recorded: str, instead: str) -> Mismatch:
     """Diagnosis and repairs read the beginning of the message."""
-    return Mismatch(
-        f"[TMPRL1100] Event {event_id} records {recorded}, but the function {instead}. "
-        "If its steps have changed, restore the former code, or guard the change with ctx.patched. "
-        "Without a deploy, look for unordered or random code, also in libraries: a loop over a set, jitter, or the clock"
-    )
+    fact = f"[TMPRL1100] Event {event_id} records {recorded}, but the function {instead}"
+    error = Mismatch(f"{fact}. {CHANGE_REMEDY}. {UNORDERED_REMEDY}")
+    error.fact = fact
+    return error
 
 
 class RunState(RunLoop):

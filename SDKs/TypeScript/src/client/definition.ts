@@ -39,6 +39,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
       schedule?: string | number;
       overlap?: Overlap;
       key?: (...args: never) => unknown;
+      formerNames?: readonly string[];
     } = {},
     readonly chosen: StartOptions = {},
   ) {}
@@ -46,6 +47,14 @@ export class Definition implements DurableFunction<unknown[], unknown> {
   options(options: StartOptions): Definition {
     checkNames(options, START_OPTIONS);
     return new Definition(this.app, this.name, this.queue, this.body, this.declared, { ...this.chosen, ...options });
+  }
+
+  get formerNames(): readonly string[] | undefined {
+    return this.declared.formerNames;
+  }
+
+  named(name: string): Definition {
+    return new Definition(this.app, name, this.queue, this.body, this.declared, this.chosen);
   }
 
   handle(id: string): RunHandle {
@@ -148,7 +157,13 @@ export class Definition implements DurableFunction<unknown[], unknown> {
       if (codeOf(error) !== "ALREADY_EXISTS") write.fail(error);
       isRefused = isIdInUse(error);
     }
-    runId = await join(client, { name, queue, rules: app.rules, ...given }, id, runId, isRefused).catch(write.failAfterAnswer);
+    runId = await join(
+      client,
+      { name, formerNames: this.formerNames, queue, rules: app.rules, ...given },
+      id,
+      runId,
+      isRefused,
+    ).catch(write.failAfterAnswer);
     return new RunHandle(target, id, { client, runId });
   }
 
@@ -178,6 +193,9 @@ export class Definition implements DurableFunction<unknown[], unknown> {
   }
 
   declaration(): Declaration | undefined {
+    // Under another name it would be a second schedule, without the pause and the missed times of the first.
+    const [first = this.name] = this.formerNames ?? [];
+    if (first !== this.name) return this.named(first).declaration();
     const [when, scheduleId] = [this.declared.schedule, `${this.queue}/${this.name}`];
     if (when === undefined) return undefined;
     return declaredSchedule(

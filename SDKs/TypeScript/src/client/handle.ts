@@ -40,6 +40,7 @@ export interface Owner {
 export interface Target {
   readonly app: Owner;
   readonly name: string;
+  readonly formerNames?: readonly string[];
   readonly queue: string;
   /** Only a call of an object has one. */
   readonly method?: string;

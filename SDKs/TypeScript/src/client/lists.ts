@@ -10,6 +10,7 @@ import { has } from "../wire/protobuf";
 import type * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
 import { type Client, codeOf } from "./client";
+import { type Named, namesOf } from "./runs";
 
 const STATUSES: Record<number, Status> = {
   1: "running",
@@ -56,7 +57,7 @@ export class Selection {
 
   constructor(
     private readonly client: Client,
-    { name, queue }: { name: string; queue: string },
+    owner: Named,
     filter: RunFilter,
     otherOptions: string[] = [],
   ) {
@@ -67,7 +68,8 @@ export class Selection {
       throw new UsageError(`there is no status '${String(status).slice(0, 100)}': use one of ${known.join(", ")}`);
     }
     this.status = status;
-    this.common = [...conditions({ WorkflowType: name, TaskQueue: queue }), ...conditions(where)].join(" AND ");
+    const types = owner.formerNames?.length ? namesOf(owner) : owner.name;
+    this.common = [...conditions({ WorkflowType: types, TaskQueue: owner.queue }), ...conditions(where)].join(" AND ");
   }
 
   async count(): Promise<number> {

@@ -10,7 +10,7 @@ import { has } from "../wire/protobuf";
 import type * as api from "../wire/schema";
 import { encodingOf, unpack } from "../wire/values";
 import type { Client } from "./client";
-import { checkOwner, findEvent, findRun } from "./runs";
+import { checkOwner, findEvent, findRun, namesOf } from "./runs";
 
 export const ID_REMEDY = "choose another id, such as one that begins with the function's name";
 // Python ends an input with the names of its keyword arguments.
@@ -19,6 +19,7 @@ const KEYWORDS_ENCODING = "raftoral/keywords";
 /** What a start has asked for. The input of a call begins with its `method`. */
 export interface Wanted {
   readonly name: string;
+  readonly formerNames?: readonly string[];
   readonly queue: string;
   readonly method?: string;
   readonly schema?: Schema<unknown>;
@@ -70,7 +71,7 @@ export async function join(client: Client, wanted: Wanted, id: string, runId: st
   let difference = isRefused ? "another method or input" : "";
   if (start) {
     const first = await client.decoded(start.input);
-    if (start.workflowType.name !== wanted.name) difference = `the function '${start.workflowType.name}'`;
+    if (!namesOf(wanted).includes(start.workflowType.name)) difference = `the function '${start.workflowType.name}'`;
     else if (wanted.method && unpack(first) !== wanted.method) difference = `the method '${unpack(first)}'`;
     else difference = (await isSameInput(first, wanted)) ? "" : "another input";
   }

@@ -24,18 +24,29 @@ export async function findRun(client: Client, id: string, runId = ""): Promise<a
   return (await client.describe(id, runId).catch(unreadable))?.workflowExecutionInfo;
 }
 
+/** A function, as its runs and schedules know it. */
+export interface Named {
+  readonly name: string;
+  readonly formerNames?: readonly string[];
+  readonly queue: string;
+}
+
+export function namesOf({ name, formerNames = [] }: Named): string[] {
+  return [name, ...formerNames];
+}
+
 /** Refuses the run of another function. A Temporal workflow may continue as another, so its first run counts, too. */
 export async function checkOwner(
   client: Client,
-  { name, queue }: { name: string; queue: string },
+  owner: Named,
   run: api.WorkflowExecutionInfo,
   remedy: string,
   isStart = false,
 ): Promise<void> {
-  const { workflowId } = run.execution;
+  const [{ name, queue }, { workflowId }] = [owner, run.execution];
   // The id of a call names its class, which may have moved to another queue.
   if (run.type.name === name && calledKey(workflowId, name) !== undefined) return;
-  const fits = (one?: api.WorkflowExecutionInfo): boolean => one?.type.name === name && one.taskQueue === queue;
+  const fits = (one?: api.WorkflowExecutionInfo): boolean => one?.taskQueue === queue && namesOf(owner).includes(one.type.name);
   if (fits(run) || fits(await findRun(client, workflowId, run.firstRunId))) return;
   const message =
     `the id '${workflowId}' belongs to a run of '${run.type.name}' in the queue '${run.taskQueue}', ` +

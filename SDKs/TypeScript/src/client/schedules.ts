@@ -13,6 +13,7 @@ import * as api from "../wire/schema";
 import { put } from "../wire/values";
 import { type Client, codeOf, except } from "./client";
 import type { Target } from "./handle";
+import { namesOf } from "./runs";
 import { REPEAT, Write } from "./writes";
 
 export type Overlap = "wait" | "skip";
@@ -100,10 +101,11 @@ const BACKOFF_MILLISECONDS = 50;
 const unlessMissing = except("NOT_FOUND");
 
 /** Refuses the schedule of another function. The arguments stay encoded. */
-async function describe(client: Client, { name, queue }: Target, scheduleId: string): Promise<api.DescribeScheduleResponse> {
+async function describe(client: Client, target: Target, scheduleId: string): Promise<api.DescribeScheduleResponse> {
+  const { name, queue } = target;
   const known = await client.channel.send("DescribeSchedule", client.encode("DescribeSchedule", { scheduleId }));
   const { workflowType, taskQueue } = known.schedule.action.startWorkflow;
-  if (workflowType.name === name && taskQueue.name === queue) return known;
+  if (namesOf(target).includes(workflowType.name) && taskQueue.name === queue) return known;
   throw new UsageError(
     `the schedule '${scheduleId}' starts '${workflowType.name}' in the queue '${taskQueue.name}', ` +
       `and not '${name}' in '${queue}': choose another id`,
@@ -120,7 +122,7 @@ export async function setSchedule(
   const unfit = (["delay", "id", "reuse", "signal", "signalId"] as const).find((name) => target.chosen[name] !== undefined);
   if (unfit)
     throw new UsageError(`the schedule '${id}' cannot have the option ${unfit}, which is for a single start: leave it out`);
-  if (id === `${target.queue}/${target.name}`) {
+  if (namesOf(target).some((name) => id === `${target.queue}/${name}`)) {
     throw new UsageError(`the id '${id}' is reserved for the schedule that the function declares: choose another one`);
   }
   checkCron(when, id);

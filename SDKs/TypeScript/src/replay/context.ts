@@ -19,7 +19,18 @@ import { planMap } from "./maps/plan";
 import { isCallable, PlannedCall, Read } from "./objects/calls";
 import type { Holder } from "./objects/holder";
 import { type Branch, Operation } from "./operation";
-import { Activity, CANCEL_PREFIX, Child, checkOptions, checkStep, delayOf, isWithinSaga, Step, Wait } from "./operations";
+import {
+  Activity,
+  CANCEL_PREFIX,
+  Child,
+  checkId,
+  checkOptions,
+  checkStep,
+  delayOf,
+  isWithinSaga,
+  Step,
+  Wait,
+} from "./operations";
 import { checkTakesContext, innermost, ownerOf } from "./ownership";
 import { showProgress } from "./progress";
 import { race } from "./races";
@@ -123,7 +134,7 @@ class RunContext implements Context {
       return undo === undefined ? this.step(name, body, others) : boundStep(run, this.#scope, name, body, others, undo).promise;
     }
     checkStep(run, name, body, options);
-    const identity = run.identify(name, options?.id);
+    const identity = run.identify(run.recordedName(name, options), options?.id);
     run.offerKey(identity);
     const step = new Step(run, identity, name, body, options ?? {});
     step.schema = options?.schema;
@@ -138,7 +149,7 @@ class RunContext implements Context {
     if ((options.queue ?? run.queue) === run.queue)
       run.refuse(`Temporal's workers have their own queue: give ${name} the option queue`);
     const input = run.store(args, `the input of ${name}`);
-    const activity = new Activity(run, run.identify(name).place, name, options, input);
+    const activity = new Activity(run, run.identify(run.recordedName(name, options)).place, name, options, input);
     return Object.assign(activity, { schema: options.schema, inputByteCount: sizeOf(input) }).promise;
   }
 
@@ -159,6 +170,11 @@ class RunContext implements Context {
     }
     if (!isStartable(fn))
       run.refuse("a child is what app.function or app.remote returns, or method.of(key): run other code with ctx.step");
+    return this.#beginFunction(run.asRecorded(fn, "child"), args, isAwaited);
+  }
+
+  #beginFunction(fn: Startable, args: unknown[], isAwaited: boolean): Promise<never> {
+    const run: Run = this.#run;
     const control = run.nextId(`child ${fn.name}`);
     // The parent's own id would grow with each generation. A reset starts a child with a generated id again.
     const { id = `${fn.name}-${uuid5(run.originalId, control)}`, reuse = !fn.chosen.id, delay } = fn.chosen;
@@ -180,7 +196,7 @@ class RunContext implements Context {
     if (isCallable(fn)) run.refuse(`ctx.map cannot run the method ${fn.name}: map a function that calls it with ctx.child`);
     if (!isStartable(fn))
       run.refuse("ctx.map runs a durable function for each item: declare one with app.function, and call ctx.step there");
-    return new Batches(run, planMap(run, fn, items, options)).open();
+    return new Batches(run, planMap(run, run.asRecorded(fn, "map"), items, options)).open();
   }
 
   read(objects: unknown, key: string): Promise<never> {
@@ -308,8 +324,15 @@ class RunContext implements Context {
     return uuid5(run.originalId, run.seen ? `uuid-${run.seen.draw(kind, run.isReplaying)}` : run.nextId("uuid"));
   }
 
-  patched(name: string): boolean {
-    return this.#run.patches.ask({ id: name });
+  patched(name: string, options?: { step: string; id?: StepOptions["id"] }): boolean {
+    const run: Run = this.#run;
+    if (!options) return run.patches.ask({ id: name });
+    checkNames(options, ["step", "id"]);
+    const { step, id } = options;
+    if (!step || typeof step !== "string") run.refuse(`the patch '${name}' needs the name of its step, as in { step: "mail" }`);
+    checkId(run, step, id);
+    const stepId = id === undefined ? null : storable(String(id));
+    return run.patches.askWithStep(name, run.countedName(step), stepId, run.firstUnreached(step, id) !== undefined);
   }
 
   deprecatePatch(name: string): void {

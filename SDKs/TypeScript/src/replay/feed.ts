@@ -11,6 +11,7 @@ import { apply } from "./events";
 import { checkPlace } from "./follower";
 import { recordedId } from "./ids";
 import { grantIn, Holder } from "./objects/holder";
+import { Past } from "./past";
 import type { PatchRecord } from "./patches";
 import type { Run } from "./run";
 import { Seen, type SeenRecord } from "./seen";
@@ -91,6 +92,7 @@ export class Feed {
     if (this.decidedId) run.hasRecordedRules = true;
     // The later tasks of a cached run are those of this very code.
     if (run.readId && !this.isAdvance) return;
+    if (this.decidedId) run.past = new Past(events, run.places);
     if (!this.isAdvance) lookAhead(run, events);
     else for (const event of events) if (event.eventType === MARKER_RECORDED) readMarker(run, event);
     if (this.decidedId && run.seen) this.verdict = new Verdict(run, run.seen, events, this.decidedId);
@@ -124,6 +126,7 @@ export class Feed {
       apply(run, event);
       if (run.isAwake) {
         wokenId = eventId;
+        if (run.past) run.past.wokenId = eventId;
         await run.settle();
       }
       verdict?.observe(event);
@@ -131,6 +134,7 @@ export class Feed {
     run.isReplaying = false;
     run.isRecorded = undefined;
     verdict?.conclude();
+    run.past = undefined;
     run.awaitsVerdict = false;
     return true;
   }

@@ -11,8 +11,9 @@ import type { Payload, Payloads, StartWorkflowExecutionRequest } from "../wire/s
 export interface Startable {
   readonly name: string;
   readonly body?: (ctx: Context, ...args: unknown[]) => Promise<unknown>;
-  readonly declared: { schema?: Schema<unknown>; limit?: number; limitPerKey?: number };
+  readonly declared: { schema?: Schema<unknown>; limit?: number; limitPerKey?: number; formerNames?: readonly string[] };
   readonly chosen: StartOptions;
+  named(name: string): Startable;
   keyOf(args: readonly unknown[]): string | undefined;
   startFields(workflowId: string, input?: Payloads, mayRepeat?: boolean, key?: string): Init<StartWorkflowExecutionRequest>;
 }

@@ -78,6 +78,10 @@ export class Places {
     this.reservations.reserved.add(place);
   }
 
+  hasTaken(name: string, number: number): boolean {
+    return this.reservations?.taken.has(storable(name, `#${number}`)) ?? number <= (this.numbers.get(name) ?? 0);
+  }
+
   /** None if another step has this name and id. With `isPositional`, each place makes a key. */
   next(name: string, id: string | undefined, isPositional: boolean): StepIdentity | undefined {
     this.count++;

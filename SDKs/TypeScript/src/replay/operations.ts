@@ -18,7 +18,7 @@ import { type Branch, type Cancellation, Operation } from "./operation";
 import { POLICY_OPTIONS, type Policy, policyOf } from "./policies";
 import type { RunState } from "./state";
 
-const ACTIVITY_OPTIONS = [...POLICY_OPTIONS, "schema"];
+const ACTIVITY_OPTIONS = [...POLICY_OPTIONS, "schema", "formerNames"];
 const STEP_OPTIONS = ["id", ...ACTIVITY_OPTIONS];
 const TICKET = labelled(TICKET_ENCODING);
 const TICKET_PREFIX = randomBytes(6).toString("base64");
@@ -33,9 +33,15 @@ export function checkChoice(onMaxAttempts: unknown): void {
   throw new UsageError(`the option onMaxAttempts is ${JSON.stringify(onMaxAttempts)}, and must be "pause" or "fail"`);
 }
 
+export function checkFormerNames(names: unknown): void {
+  if (names === undefined || (Array.isArray(names) && names.every((name) => name && typeof name === "string"))) return;
+  throw new UsageError(`the option formerNames is '${String(names)}': give an array of names, such as ["authorize"]`);
+}
+
 export function checkOptions(options: StepOptions, names = ACTIVITY_OPTIONS): void {
   checkNames(options, names);
   checkChoice(options.onMaxAttempts);
+  checkFormerNames(options.formerNames);
   if (typeof (options.readOnly ?? false) !== "boolean") throw new UsageError("the option readOnly must be true or false");
   for (const name of ["attempts", "timeout", "backoff", "backoffMax", "lease"] as const) {
     if (milliseconds(options[name] ?? 1) < 1)
@@ -50,7 +56,10 @@ export function checkStep(run: RunState, name: string, body: unknown, options?: 
   }
   if (!options) return;
   checkOptions(options, STEP_OPTIONS);
-  const { id } = options;
+  checkId(run, name, options.id);
+}
+
+export function checkId(run: RunState, name: string, id: StepOptions["id"]): void {
   if (id === undefined || (typeof id === "string" ? id : typeof id === "bigint" || Number.isSafeInteger(id))) return;
   const shown = id === "" ? "empty" : typeof id === "number" || id === null ? id : `of the type ${typeof id}`;
   run.refuse(`the id of the step '${name}' is ${shown}: give a non-empty string, a safe integer or a bigint`);

@@ -300,6 +300,15 @@ export class Run extends RunState {
     const carried = this.signals.carried();
     if (carried) header.fields[SIGNALS_HEADER] = carried;
     const indexedFields = { ...this.attributes, ...keyAttribute(this.nextKey ?? this.flowKey) };
-    return command("continueAsNewWorkflowExecution", { input, header, memo: this.memo, searchAttributes: { indexedFields } });
+    // A run that has begun under a former name continues under today's.
+    const { name } = this.host.app.definition(this.name);
+    const workflowType = name === this.name ? undefined : { name };
+    return command("continueAsNewWorkflowExecution", {
+      workflowType,
+      input,
+      header,
+      memo: this.memo,
+      searchAttributes: { indexedFields },
+    });
   }
 }

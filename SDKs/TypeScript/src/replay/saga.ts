@@ -49,10 +49,11 @@ export function boundStep(
   if (typeof undo !== "function") run.refuse("the option undo takes a function, as in { undo: (attempt, result) => … }");
   if (given.readOnly)
     run.refuse(`${name} has the options readOnly and undo, but a step that only reads has nothing to undo: remove one`);
+  const keptName = run.recordedName(name, given);
   // The step is cancelled before it is scheduled, and its saga may have ended.
-  if (called?.isClosed() && run.scope()?.isClosed()) return new Step(run, run.identify(name, given.id), name, body, given);
+  if (called?.isClosed() && run.scope()?.isClosed()) return new Step(run, run.identify(keptName, given.id), name, body, given);
   const saga = sagaFor(run, called, `the step ${name} with the option undo`);
-  const [undone, identity] = [run.identify(name, given.id), run.identify(`undo ${name}`, given.id, true)];
+  const [undone, identity] = [run.identify(keptName, given.id), run.identify(`undo ${keptName}`, given.id, true)];
   run.offerKey(undone);
   const step = new Step(run, undone, name, body, given);
   step.schema = given.schema;
@@ -86,7 +87,7 @@ export class Saga extends Scope {
 
   add(name: string, body: StepBody, options: StepOptions): void {
     const { run } = this;
-    const identity = run.identify(`undo ${name}`, options.id, true);
+    const identity = run.identify(`undo ${run.recordedName(name, options, "undo ")}`, options.id, true);
     const variables = new Variables();
     const next: RunState["undos"][0] = { saga: run.rules.checksBlocks ? this : undefined };
     const begin = (): Step => compensating(new Step(run, identity, name, body, options, next.undone), variables);

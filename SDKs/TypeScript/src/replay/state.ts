@@ -17,6 +17,7 @@ import { cut, Places, type StepIdentity, storable } from "./ids";
 import { isIsolated } from "./isolation";
 import { Views } from "./objects/views";
 import type { Branch, Cancellation, Operation, Owner } from "./operation";
+import type { Past, RecordedStep } from "./past";
 import { Room } from "./room";
 import { Scheduler } from "./scheduler";
 import type { Seen } from "./seen";
@@ -95,6 +96,10 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** Whether the history has the command of an operation. Only the replay of a run that has followed joins can tell. */
   isRecorded?: (id: string) => boolean;
   readonly places = new Places();
+  /** Only a replay has it. */
+  past?: Past;
+  /** The name that the run keeps for a renamed step, child or map, by its kind and all its names. */
+  private keptNames?: Map<string, string>;
   private counts?: Map<string, number>;
 
   /** A copy only answers queries and supplies the bodies of steps. */
@@ -199,16 +204,50 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     return `${name}-${count}`;
   }
 
-  /** The steps of an update are counted apart, because updates overlap. Compensations and the SDK's own steps need no id for a key. */
-  identify(name: string, given?: StepOptions["id"], alwaysHasKey = false): StepIdentity {
+  /** The steps of an update are counted apart, because updates overlap. */
+  countedName(name: string): string {
     const updateId = this.scope()?.updateId;
-    const id = given !== undefined && this.rules.hasStepIds && !this.hasPositionalKeys ? storable(String(given)) : undefined;
+    return updateId ? `${updateId}/${name}` : name;
+  }
+
+  private storedId(given?: StepOptions["id"]): string | undefined {
+    return given !== undefined && this.rules.hasStepIds && !this.hasPositionalKeys ? storable(String(given)) : undefined;
+  }
+
+  /** The first step of this name and id that the history has, and that the code has not reached. */
+  firstUnreached(name: string, id?: StepOptions["id"]): RecordedStep | undefined {
+    return this.past?.firstUnreached(this.countedName(name), this.storedId(id));
+  }
+
+  /** Of the names of a renamed step, the one with the earliest record counts. Its further calls keep that name, and so their keys. */
+  recordedName(name: string, { id, formerNames }: StepOptions = {}, prefix = ""): string {
+    if (!formerNames?.length) return name;
+    const names = [name, ...formerNames];
+    const eventIds = names.map((one) => this.firstUnreached(prefix + one, id)?.eventId ?? Infinity);
+    const earliest = Math.min(...eventIds);
+    return this.keptName(`step ${prefix}`, names, earliest < Infinity ? names[eventIds.indexOf(earliest)] : undefined);
+  }
+
+  /** A run that has started a function under a former name keeps that name, from which the ids and keys of its children derive. */
+  asRecorded(fn: Startable, kind: "child" | "map"): Startable {
+    if (!fn.declared.formerNames?.length) return fn;
+    const names = [fn.name, ...fn.declared.formerNames];
+    const isRecorded = (name: string): unknown => (kind === "map" ? this.pinned(`map ${name}-1`) : this.past?.hasChild(name));
+    return fn.named(this.keptName(kind, names, names.find(isRecorded)));
+  }
+
+  private keptName(kind: string, names: string[], recorded: string | undefined): string {
+    const key = JSON.stringify([kind, names]);
+    this.keptNames ??= new Map();
+    if (recorded) this.keptNames.set(key, recorded);
+    return this.keptNames.get(key) ?? names[0];
+  }
+
+  /** Compensations and the SDK's own steps need no id for a key. */
+  identify(name: string, given?: StepOptions["id"], alwaysHasKey = false): StepIdentity {
+    const id = this.storedId(given);
     return (
-      this.places.next(
-        updateId ? `${updateId}/${name}` : name,
-        id,
-        alwaysHasKey || this.hasPositionalKeys || !this.rules.needsStepIds,
-      ) ??
+      this.places.next(this.countedName(name), id, alwaysHasKey || this.hasPositionalKeys || !this.rules.needsStepIds) ??
       this.refuse(
         `two steps '${name}' have the id ${JSON.stringify(id)}, and would share a key: remove the duplicates from the items. ` +
           "If the step has to act again, add the position or the round to its id",

@@ -4,6 +4,7 @@ import { Mismatch } from "../errors";
 import { SEEN_MARKER } from "../wire/names";
 import { EventType, type HistoryEvent } from "../wire/schema";
 import { unpack } from "../wire/values";
+import { remedies } from "./advice";
 import type { Operation } from "./operation";
 import type { Wait } from "./operations";
 import type { Run } from "./run";
@@ -14,9 +15,8 @@ const ENDS = /^WORKFLOW_EXECUTION_(COMPLETED|FAILED|CANCELED|CONTINUED_AS_NEW)$/
 /** Diagnosis and repairs read the beginning of the message. A bug that has ended the function is thrown instead. */
 export function differs(run: Run, eventId: number, text: string): Mismatch {
   run.closingCommand();
-  return new Mismatch(
-    `[TMPRL1100] Event ${eventId} ${text}. If its steps have changed, restore the former code, or guard the change with ctx.patched`,
-  );
+  const fact = `[TMPRL1100] Event ${eventId} ${text}`;
+  return new Mismatch([fact, ...remedies(run)].join(". "));
 }
 
 export function mismatch(run: Run, eventId: number, recorded: string): Mismatch {

@@ -123,7 +123,9 @@ export class Worker implements Host {
   async start(serves: () => void): Promise<void> {
     for (const name of this.app.classes.keys()) await this.client.requireObjects(name, CONNECT_MILLISECONDS);
     await this.app.limits.declare(this.client);
-    const schedules = this.isDeployed ? [...this.app.definitions.values()].flatMap((one) => one.declaration() ?? []) : [];
+    const schedules = this.isDeployed
+      ? [...new Set(this.app.definitions.values())].flatMap((one) => one.declaration() ?? [])
+      : [];
     const sender = { workerKey: this.isDeployed ? this.key : "", stepQueues: [...this.app.stepQueues] };
     const declarations = new Declarations(this.client, { ...this.app.limits.request(), ...sender, schedules });
     this.declarations = declarations;

@@ -284,7 +284,7 @@ struct Explanation {
             return "If the body hangs, \(isOnNode ? "restart that node" : "end that worker's process"). "
                 + "The attempt then ends with its lease. Give the body's calls timeouts of their own."
         case .activityFails where group.cause == Wait.notBegun:
-            return "Deploy the code that these runs need, or roll back. No attempt is used up meanwhile."
+            return "Deploy the code that these runs need. \(Self.eitherWay) No attempt is used up meanwhile."
         case .activityFails where isSwift: return "Fix what the step depends on. It is retried automatically."
         case .activityFails:
             return group.cause == Wait.unknownType
@@ -361,30 +361,51 @@ struct Explanation {
     /// The cause of an attempt whose worker has not renewed its lease.
     private static let lostLease = "heartbeat timeout"
 
-    /// The record that Swift code has not asked for is the marker of a patch.
-    private var lacksPatch: Bool { isSwift && wait?.message.includes("\"\(SDKName.reservedPrefix)patch/") == true }
+    /// The node does not know whether the code that cannot take a run is newer or older than the code that could.
+    private static let eitherWay = "After a deploy, roll back. After a rollback, deploy the newer code again."
+    /// Begins the lines of code with which our runtimes end the message of a stall, if they have any.
+    private static let linesHead = "One version of the code can finish the runs from before and after a deploy."
+
+    /// The history has the marker of a patch that the code has not asked for.
+    private var lacksPatch: Bool {
+        wait?.message.includes(isSwift ? "\"\(SDKName.reservedPrefix)patch/" : " records the patch '") == true
+    }
+
+    private var remedyForChangedCode: String {
+        let hasLines = wait?.message.includes(Self.linesHead) == true
+        if lacksPatch {
+            let remedy =
+                "Old code has got a run of newer code, whose patch it lacks. Finish the deploy, or deploy the newer code again."
+            return remedy + (hasLines ? " If a step was added before the patch, deploy the error's line for it." : "")
+        }
+        if hasLines {
+            return "Deploy the line that the error gives for your change. "
+                + "A rollback, or a patch without its step, stalls the runs that have passed the change since."
+        }
+        let remedy =
+            "Deploy the code that last advanced these runs, and guard the change with a patch. Runs that have passed the change "
+            + "without a patch need the changed code, so let one kind of runs end first."
+        return isSwift
+            ? remedy
+            : remedy + " To keep the new code, 'raftoral workflow repair ID --dry-run' says whether a repair is safe."
+    }
 
     private var remedyForCode: String {
         switch group.cause {
-        case Wait.nonDeterminism where lacksPatch:
-            "Old code has got a run of newer code, whose patch it lacks. Finish the deploy, or deploy the newer code again."
-        case Wait.nonDeterminism:
-            isSwift
-                ? "Deploy the code that last advanced these runs, and guard the change with a patch or a new version."
-                : "Deploy the code that last advanced these runs, and guard the change with a patch. To keep the new code, 'raftoral workflow repair ID --dry-run' says whether a repair is safe."
+        case Wait.nonDeterminism: remedyForChangedCode
         case Wait.unknownType:
             isSwift
-                ? "Start a node that registers the workflow, or a worker of the namespace that does."
+                ? "Start a node that registers the workflow, or a worker of the namespace that does. After a rename, give it `formerNames`."
                 : "Register the type with the workers of \(queue). If the name is a mistake, terminate these workflows."
         case Wait.unknownFunction:
-            "Deploy workers that have this function. If it was removed on purpose, cancel these runs. "
+            "Deploy workers that have this function, or that list it among the former names of another. If it was removed on purpose, cancel these runs. "
                 + "Those that have begun a step need the function back to end, or a termination."
         case Wait.unknownMethod, Wait.unfitInput:
-            "Deploy code that can take them, or roll back. If the caller has made a mistake, cancel them."
+            "Deploy code that can take them. \(Self.eitherWay) If the caller has made a mistake, cancel them."
         case Wait.unfitSignal:
             "Deploy the code that the signal needs. Discard the signal only if it is a mistake."
         case Wait.unfitState:
-            "Deploy code that can read the stored state, or roll back. If the state is wrong, use 'raftoral object correct'."
+            "Deploy code that can read the stored state. \(Self.eitherWay) If the state is wrong, use 'raftoral object correct'."
         case Wait.timeout: "Look for workflow code that blocks, and check the workers' logs."
         case Self.unfitResult:
             "Deploy code that accepts the stored result. If an operator has given a wrong one, docs/operating/paused-steps.md "

@@ -37,6 +37,8 @@ struct Call {
     var keepsDuration = false
     /// A strict run makes it only once, unless it has an id.
     var isUnique = false
+    /// The names under which earlier code may have recorded this step.
+    var formerNames: [String] = []
 
     init(_ kind: HistoryEventKind, _ name: String, id: String? = nil, isUnique: Bool = false) {
         self.kind = kind
@@ -58,14 +60,16 @@ struct Call {
         durationMilliseconds = record.durationMilliseconds
     }
 
-    static func step(_ name: String, id: String? = nil, isReadOnly: Bool = false) -> Call {
+    static func step(_ name: String, id: String? = nil, formerNames: [String] = [], isReadOnly: Bool = false) -> Call {
         var call = Call(.step, name, id: id, isUnique: true)
+        call.formerNames = formerNames
         if isReadOnly { call.traits.formUnion(.isReadOnly) }
         return call
     }
 
-    static func compensation(_ name: String, id: String?) -> Call {
+    static func compensation(_ name: String, id: String?, formerNames: [String] = []) -> Call {
         var call = Call(.step, name, id: id)
+        call.formerNames = formerNames
         call.traits.insert(.isCompensation)
         return call
     }

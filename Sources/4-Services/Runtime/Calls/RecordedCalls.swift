@@ -38,6 +38,8 @@ final class RecordedCalls {
     private(set) var traits: CallTraits = []
     /// No new call acts while the history has calls that the code has not reached, and the tasks of the code keep their order.
     var keepsOrder: Bool
+    /// The last patch without a step that was false, and the place in its task.
+    var declinedPatch: (id: String, anchor: Anchor)?
 
     init(_ run: WorkflowRun, _ names: inout CallNames) {
         keepsOrder = run.format.keepsOrder
@@ -113,6 +115,9 @@ final class RecordedCalls {
         (call.hasID ? first(of: byLabel[call.label]) : successor(call, of: branch)) != nil
     }
 
+    /// The position of the first record with this label that the code has not reached.
+    func firstUnreached(_ call: Call) -> UInt32? { first(of: byLabel[call.label])?.position }
+
     func hasOtherSuccessor(than call: Call, of branch: Branch) -> Bool {
         first(of: byAnchor[branch.anchor]) { $0.call.series != call.series } != nil
     }
@@ -180,7 +185,7 @@ final class RecordedCalls {
             guard let earlier = anchor?.position.flatMap({ all[$0] }) else { break }
             let claimer = claimers[earlier.position]
             if earlier.call.role == .barrier, claimer == nil || claimer !== branch && claimer?.origin != nil {
-                throw mismatch(of: earlier, "asks for the \(call.title)")
+                throw mismatch(of: earlier, "asks for the \(call.title)", asked: call)
             }
             anchor = claimer == nil ? earlier.anchor : nil
         }
@@ -278,18 +283,35 @@ final class RecordedCalls {
         return mismatch(of: record, "waits for it beside another id")
     }
 
-    /// - Parameter deed: what the code does instead.
-    func mismatch(of record: Record, _ deed: String, hasPaused: Bool = false) -> Stall {
+    /// - Parameters:
+    ///   - deed: what the code does instead.
+    ///   - asked: the call of that deed.
+    func mismatch(of record: Record, _ deed: String, asked: Call? = nil, hasPaused: Bool = false) -> Stall {
         let fact =
             hasPaused ? "the \(record.call.title) has paused there" : "the history holds the \(record.call.title)"
-        return .divergence(at: record.position, "\(fact), the code \(deed)\(isReordered ? adviceOnOrder : "")")
+        let text = "\(fact), the code \(deed)"
+        func step(_ call: Call?, withRecordCount count: Int) -> Call? {
+            guard let call, call.kind == .step, !call.isCompensation else { return nil }
+            return byLabel[call.label, default: []].count == count ? call : nil
+        }
+        let advice = DeployAdvice(
+            added: step(asked, withRecordCount: 0), removed: step(record.call, withRecordCount: 1),
+            declinedPatch: declinedPatch?.anchor == record.anchor ? declinedPatch?.id : nil)
+        if let patch = Patch(record.call) {
+            let remedy =
+                ". After a rollback, deploy the code with the patch \"\(patch.id)\" again. If only its new branch remains, "
+                + "call context.deprecatePatch(\(patch.id.debugDescription)) there"
+            return .divergence(at: record.position, text + remedy + advice.text)
+        }
+        let onOrder = isReordered && !advice.mayBeRename ? adviceOnOrder : ""
+        return .divergence(at: record.position, text + onOrder + advice.text)
     }
 
     private var adviceOnOrder: String {
         guard keepsOrder else {
             return ". If the code has not changed, its ids come in another order: sort the items of the loop"
         }
-        return ". If a name or an id has changed, or comes from a clock or a random value, restore it. "
+        return ". If a name or an id comes from a clock or a random value, take that from a step. "
             + Self.newOrderAdvice
     }
 

@@ -177,9 +177,11 @@ final class ReplayGate {
             let advice = calls.keepsOrder && !calls.isReordered ? ". " + RecordedCalls.newOrderAdvice : ""
             return "asks for it at another place. Keep the order of tasks, and of the choices of a select" + advice
         }
-        let asked = held.keys.filter { $0 > missed.position }.min() ?? held.keys.min()
-        return asked.flatMap { held[$0] }.map { "asks for the \($0.call.title)" }
-            ?? "waits for something else before it"
+        return call(insteadOf: missed).map { "asks for the \($0.title)" } ?? "waits for something else before it"
+    }
+
+    private func call(insteadOf missed: RecordedCalls.Record) -> Call? {
+        (held.keys.filter { $0 > missed.position }.min() ?? held.keys.min()).flatMap { held[$0]?.call }
     }
 
     private func admits(_ new: Held, at position: UInt32, before missed: UInt32) -> Bool {
@@ -190,6 +192,7 @@ final class ReplayGate {
     }
 
     func mismatch(of record: RecordedCalls.Record, _ deed: String) -> Stall {
-        calls.mismatch(of: record, deed, hasPaused: execution.run.pauses[record.position] != nil)
+        calls.mismatch(
+            of: record, deed, asked: call(insteadOf: record), hasPaused: execution.run.pauses[record.position] != nil)
     }
 }

@@ -25,6 +25,8 @@ final class RunCalls {
     private var markedCount: UInt32 = 0
     /// The deprecated patches that a run without marks has passed.
     private var passedPatches: Set<UTF8Key> = []
+    /// The former name that this run keeps for a renamed step, by all the names of that step.
+    private var keptNames: [[String]: String] = [:]
     /// The code visits its subjects in another order than an earlier execution.
     private(set) var isReordered = false
 
@@ -52,11 +54,36 @@ final class RunCalls {
     func expects(_ call: Call) -> Bool {
         guard let gate else { return false }
         let branch = branches.caller
-        return gate.calls.successor(asRecorded(CancellationShield.marking(call), of: branch), of: branch) != nil
+        let recorded = asRecorded(CancellationShield.marking(underRecordedName(call)), of: branch)
+        return gate.calls.successor(recorded, of: branch) != nil
+    }
+
+    /// The position of the first step with this name and id that the history has, and that the code has not reached.
+    func firstUnreached(_ step: Call) -> UInt32? {
+        if run.format.namesCalls { return gate?.calls.firstUnreached(CancellationShield.marking(inUpdate(step))) }
+        let key = step.hasID ? "\(step.name)/\(step.id)" : step.name
+        return (min(nextPosition, replayEnd)..<replayEnd).first { position in
+            let name = run.record(at: position).flatMap { $0.kind == .step ? $0.key : nil }
+            return (name ?? run.openSteps[position]?.name)?.isExactly(key) == true
+        }
+    }
+
+    /// Of the names of a renamed step, the one with the earliest record counts. Its further calls keep that name.
+    private func underRecordedName(_ call: Call) -> Call {
+        if call.formerNames.isEmpty { return call }
+        let names = [call.name] + call.formerNames
+        var renamed = call
+        let recorded = names.compactMap { name -> (name: String, position: UInt32)? in
+            renamed.name = name
+            return firstUnreached(renamed).map { (name, $0) }
+        }
+        renamed.name = recorded.min { $0.position < $1.position }?.name ?? keptNames[names] ?? call.name
+        keptNames[names] = renamed.name
+        return renamed
     }
 
     /// Tells a call without an id from its namesakes in the handlers of other updates.
-    private func inUpdate(_ call: Call) -> Call {
+    func inUpdate(_ call: Call) -> Call {
         guard isStrict, call.isUnique, !call.hasID, run.format.countsNamesPerUpdate, let update = CallNames.update
         else {
             return call
@@ -81,9 +108,9 @@ final class RunCalls {
     }
 
     func claim(_ asked: Call, by branch: Branch) throws(Stall) -> Claim {
-        guard run.format.namesCalls else { return try claimNext(asked) }
+        guard run.format.namesCalls else { return try claimNext(underRecordedName(asked)) }
         try names.add(inUpdate(asked), isStrict: isStrict)
-        let call = asRecorded(CancellationShield.marking(asked), of: branch)
+        let call = asRecorded(CancellationShield.marking(underRecordedName(asked)), of: branch)
         skipRecordedPositions()
         let recorded = try gate?.calls.claim(
             call, by: branch, isStrict: isStrict, freePosition: freePosition, isOrderReliable: isOrderReliable)

@@ -27,8 +27,9 @@ struct AppDeclarations: Sendable {
     mutating func add<W: Workflow>(_: W.Type) {
         for queue in W.stepQueues { add(queue) }
         let (type, limit) = (W.workflowType, W.declaredLimit ?? WorkflowLimit())
-        let limits = [(limit.count, false), (limit.countPerKey, true)].compactMap { count, perKey in
-            count.map { DeclaredLimit(type: type, perKey: perKey, value: Double($0)) }
+        let limits = [(limit.count, false), (limit.countPerKey, true)].flatMap { count, perKey -> [DeclaredLimit] in
+            guard let count else { return [] }
+            return ([type] + W.formerNames).map { DeclaredLimit(type: $0, perKey: perKey, value: Double(count)) }
         }
         check(limits, of: "workflow \"\(type)\"")
         if limit.countPerKey != nil, W.runKey.read == nil {
@@ -53,7 +54,8 @@ struct AppDeclarations: Sendable {
     }
 
     private mutating func schedule<W: Workflow>(of _: W.Type) -> DeclaredSchedule? {
-        let type = W.workflowType
+        // Under another name it would be a second schedule, without the pause and the missed times of the first.
+        let type = W.formerNames.first ?? W.workflowType
         var declared = DeclaredSchedule(type: type, version: W.version, skipsOverlap: W.schedule.overlap == .skip)
         switch W.schedule.times {
         case .never: return nil

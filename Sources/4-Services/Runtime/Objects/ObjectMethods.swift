@@ -47,6 +47,8 @@ public struct ObjectMethods<Object: DurableObject>: Sendable {
             mistake = "cannot have this name, because \(problem)"
         } else if !Object.workflowType.isExactly(Object.className) || Object.taskQueue != WorkflowContext.swiftQueue {
             mistake = "declares a `workflowType` or a `taskQueue`: remove it, and name the class by `className`"
+        } else if !Object.formerNames.isEmpty {
+            mistake = "has `formerNames`, but its states belong to one name: give the former one as its `className`"
         } else if !Object.isStrict || Object.choice == .fail {
             mistake =
                 "is always strict, and its steps pause: remove `isStrict` and `onMaxAttempts`, and let single steps fail"

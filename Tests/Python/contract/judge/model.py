@@ -8,7 +8,7 @@ import dataclasses
 import itertools
 from typing import NamedTuple
 
-from contract import programs
+from contract import mending, programs
 from contract.judge.evidence import Violation
 
 # Whether a cancellation can reach the next operation. A cancellation that is due must.
@@ -66,9 +66,23 @@ class Model:
         start = Course(frozenset({"late item"} & evidence.begins.keys()), cancel=MAYBE if evidence.is_cancelled else NEVER)
         # A run that has only waited can end without its code.
         courses = [(start, "cancelled")] if evidence.is_cancelled else []
-        for version in ("old", "new") if programs.edited(evidence.program) else ("old",):
-            courses += self.run(programs.version_of(evidence.program, version), start, place)
+        for code in self.versions():
+            courses += self.run(code, start, place)
         return None if any(self.explains(*course) for course in courses) else self.nearest[1]
+
+    def versions(self):
+        """Under mended code, only a run that the old code has begun may differ from the new code, and so may each iteration of its loops."""
+        program, case = self.evidence.program, self.evidence.case
+        old, new = (programs.version_of(program, version) for version in ("old", "new"))
+        if not (edited := programs.edited(program)):
+            return [old]
+        if not mending.is_mended(case):
+            return [old, new]
+        if case["stages"] == ["mend"]:
+            return [new]
+        if edited["edit"] == "insert":
+            next(node for node in programs.walk(new) if node["label"] == edited["label"])["is_optional"] = True
+        return [old, new]
 
     def explains(self, course, outcome):
         ending = self.evidence.ending
@@ -141,6 +155,9 @@ class Model:
             undo = Undo(label, course.floor, after.floor if after.floor > course.floor else float("inf"), is_cut)
             return after._replace(undos=(*after.undos, undo)) if node.get("undo") and place.is_in_saga else after
 
+        if node.get("is_optional") and label not in self.evidence.begins:
+            yield course, "completed"
+            return
         if course.cancel == DUE:
             yield from self.cut(with_undo(course, is_cut=True))
             return

@@ -2,7 +2,7 @@
 
 import itertools
 
-from contract import programs
+from contract import mending, programs
 from contract.judge.evidence import Violation
 from contract.judge.model import WAIVABLE_RULES, Model
 
@@ -36,7 +36,8 @@ def _begins_from_edit(evidence):
     if not node or node["edit"] in programs.SAFE_EDITS:
         return []
     labels = programs.labels_from_edit(evidence.program)
-    return [entry for entry in evidence.events("begin") if programs.base_label(entry["label"]) in labels]
+    begins = (entry for entry in evidence.events("begin") if entry["version"] != "mended")
+    return [entry for entry in begins if programs.base_label(entry["label"]) in labels]
 
 
 def _crossing(evidence):
@@ -53,6 +54,18 @@ def _is_swap(evidence):
 def _is_swap_unseen(evidence):
     """Until the second step of a name is recorded, another body of the first looks like a deploy that is allowed."""
     return _is_swap(evidence) and len({entry["label"] for entry in _crossing(evidence)[0]}) < 2 and bool(_crossing(evidence)[0])
+
+
+@invariant
+def printed_lines_finish_all_runs(evidence):
+    """A stall prints the line for an added, a removed or a renamed step. With it, the runs of both versions continue."""
+    if not mending.is_mended(evidence.case):
+        return
+    for check in evidence.events("checked", verdict="stalls"):
+        if check["version"] == "mended":
+            yield f"the run stalls on the mended code: {check['message']}"
+        elif check["version"] == "new" and not mending.fields_from(check["message"], evidence.program):
+            yield f"the message has no line for the edit: {check['message']}"
 
 
 @invariant
@@ -243,10 +256,10 @@ def check_gives_workers_verdict(evidence):
     for check in evidence.events("checked") if not _stalls_by_itself(evidence) else []:
         version, has_objected = check["version"], check["verdict"] == "stalls"
         passed_by = {entry["version"] for entry in earlier if entry["index"] < check["index"]}
-        is_safe = not node or node["edit"] == "retune" or (node["edit"], version) == ("patch", "new")
+        is_safe = not node or node["edit"] == "retune" or version == "mended" or (node["edit"], version) == ("patch", "new")
         if has_objected and (is_safe or passed_by == {version}):
             yield f"the check objects to the {version} code, which fits the run: {check['message']}"
-        if check["verdict"] == "continues" and passed_by - {version} and not _is_swap(evidence):
+        if check["verdict"] == "continues" and version != "mended" and passed_by - {version} and not _is_swap(evidence):
             yield f"the check approves the {version} code, although the run has passed the edit in the other"
         for entry in evidence.events("settled", check=check["index"]):
             if has_objected and entry["status"] == "completed" or check["verdict"] == "continues" and entry["wait"] == "stalled":

@@ -124,6 +124,12 @@ class Scope:
     async def on_step(self, node, label):
         identity = node.get("prefix", "") + label
         options = {"name": node["name"], "id": identity} if "name" in node else {"name": identity}
+        if condition := node.get("condition"):
+            if not self.ctx.patched(condition["patch"], step=condition["step"], id=identity if condition["hasID"] else None):
+                return
+            if condition["unless"] and self.ctx.patched(condition["unless"]):
+                return
+        options |= {"former_names": node["formerNames"]} if "formerNames" in node else {}
         options |= {"attempts": node.get("attempts", 1000), "backoff": node.get("backoff", 50) / 1000, "backoff_max": 2}
         options |= {"on_max_attempts": node.get("afterwards", "pause")}
         if "timeout" in node:

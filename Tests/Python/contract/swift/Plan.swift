@@ -7,10 +7,20 @@ struct Operation: Decodable, Sendable {
         case `continue`
     }
 
+    /// The condition that a stall's message has printed for a step.
+    struct Condition: Decodable, Sendable {
+        var patch: String
+        var step: String
+        var hasID: Bool
+        var unless: String?
+    }
+
     var op: Kind
     var label: String
     var name: String?
     var prefix: String?
+    var formerNames: [String]?
+    var condition: Condition?
     var does: String?
     var count: Int?
     var ms: Int?
@@ -37,6 +47,9 @@ struct Plan: Decodable, Sendable {
         var isFed: Bool
         var old: [String: [Operation]]
         var new: [String: [Operation]]
+        var mended: [String: [Operation]]
+
+        subscript(version: String) -> [String: [Operation]] { version == "old" ? old : version == "new" ? new : mended }
     }
 
     var cases: [String: Case]

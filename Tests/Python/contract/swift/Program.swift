@@ -8,7 +8,7 @@ struct Program: Workflow {
 
     func run(_ request: Request, _ context: Context<Self>) async throws -> [String: String] {
         guard let planned = plan.cases[request.case],
-            let body = (ContractInterpreter.version == "old" ? planned.old : planned.new)[request.body]
+            let body = planned[ContractInterpreter.version][request.body]
         else { fatalError("the plan lacks \(request)") }
         let scope = Scope(context: context, name: request.case, seen: Seen(request.seen), suffix: request.suffix)
         if planned.isFed, request.body.isEmpty, try await context.next(Signal<String>("item")) == "late" {
@@ -77,6 +77,13 @@ private struct Scope: Sendable {
         let identity = (node.prefix ?? "") + label
         let stepName = node.name ?? identity
         let id = node.name == nil ? nil : identity
+        if let condition = node.condition {
+            guard try context.patched(condition.patch, step: condition.step, id: condition.hasID ? id : nil) else {
+                return
+            }
+            if let patch = condition.unless, try context.patched(patch) { return }
+        }
+        let formerNames = node.formerNames ?? []
         let timeout = node.timeout.map { Duration.milliseconds($0) }
         let retry = RetryPolicy(
             attemptCountMax: node.attempts ?? 1000, initialBackoff: .milliseconds(node.backoff ?? 50),
@@ -84,13 +91,17 @@ private struct Scope: Sendable {
         ).onMaxAttempts(node.afterwards == "fail" ? .fail : .pause)
         let body = effect(label, node)
         guard let saga, node.undo == true else {
-            let result = try await context.step(stepName, id: id, timeout: timeout, retry: retry) { key in
+            let result = try await context.step(
+                stepName, id: id, formerNames: formerNames, timeout: timeout, retry: retry
+            ) { key in
                 try await body.act(key)
             }
             return seen.note(label, result)
         }
         let undo = Effect(name: name, run: context.workflowID, label: "undo \(label)")
-        let result = try await saga.step(stepName, id: id, timeout: timeout, retry: retry, undoRetry: .default) { key in
+        let result = try await saga.step(
+            stepName, id: id, formerNames: formerNames, timeout: timeout, retry: retry, undoRetry: .default
+        ) { key in
             try await body.act(key)
         } undo: { (step: BoundStep<String>, key) in
             try await undo.act(key, undoing: step.key)

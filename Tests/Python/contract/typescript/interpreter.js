@@ -75,7 +75,16 @@ function rethrowUnlessFailed(error) {
 const OPERATIONS = {
   async step({ ctx, name, seen, isInSaga }, node, label) {
     const identity = (node.prefix ?? "") + label;
-    const options = { attempts: node.attempts ?? 1000, backoff: node.backoff ?? 50, backoffMax: 2000 };
+    if (node.condition) {
+      const { patch, step, hasID, unless } = node.condition;
+      if (!ctx.patched(patch, { step, id: hasID ? identity : undefined }) || (unless && ctx.patched(unless))) return;
+    }
+    const options = {
+      formerNames: node.formerNames,
+      attempts: node.attempts ?? 1000,
+      backoff: node.backoff ?? 50,
+      backoffMax: 2000,
+    };
     options.onMaxAttempts = node.afterwards ?? "pause";
     if (node.name) options.id = identity;
     if (node.timeout) options.timeout = node.timeout;

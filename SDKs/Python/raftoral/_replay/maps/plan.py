@@ -11,7 +11,7 @@ from ... import _values as values
 from ..._errors import Mismatch
 from ..._values import LENIENT, canonical, key_attribute
 from ..._wire.messages import duration
-from ..calls import child_key
+from ..calls import as_recorded, child_key
 from ..definitions import Definition
 from ..run import Run
 from .messages import Start, item_digest
@@ -74,6 +74,8 @@ def plan_map(run: Run, function: object, items: Iterable[object], limit: int) ->
     listed = list(itertools.islice(items, ITEM_COUNT_MAX + 1))
     if len(listed) > ITEM_COUNT_MAX:
         run.refuse(f"a map may have {ITEM_COUNT_MAX} items: let each item stand for a page of the work")
+    if function._former_names:
+        function = as_recorded(run, function, "map")
     name, map_id = function.name, run.next_id(f"map {function.name}")
     template = Start(
         workflow_id=f"{name}-{run.key(map_id)}", header=run.header_for(map_id, not function._is_remote),

@@ -58,7 +58,11 @@ function checkedItems(run: Run, fn: Startable, items: Iterable<unknown>, limit: 
   if (!Number.isInteger(limit) || limit < 1 || limit > LIMIT_MAX)
     run.refuse(`the limit of a map is ${limit}, and must be a whole number from 1 to ${LIMIT_MAX}`);
   // A server lends a parent's slot only to its own child. The items are those of a batch.
-  if (fn.name === run.name && !run.isReplaying && (fn.declared.limit || fn.declared.limitPerKey))
+  if (
+    [fn.name, ...(fn.declared.formerNames ?? [])].includes(run.name) &&
+    !run.isReplaying &&
+    (fn.declared.limit || fn.declared.limitPerKey)
+  )
     run.refuse(`${fn.name} has a limit, so its items could wait for its own slot: map another function, or use ctx.child`);
   // Another SDK does not hold its results back.
   const remoteLimitMax = Math.max(Math.floor((REMOTE_SHARE_MAX * limitsOf(run).historyBytes) / limitsOf(run).payloadBytes), 1);

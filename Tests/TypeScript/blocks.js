@@ -78,7 +78,7 @@ async function play(seed, nodes, style, sdks = [undefined], options = {}) {
       const sdk = sdks[Math.min(deployCount++, sdks.length - 1)];
       const app = new (sdk ? require(sdk).App : App)("queue", options);
       app.function("main", (ctx) => program(ctx, nodes, style, notes));
-      run.deploy(app, {}, sdk);
+      run.deploy(app, { findsMistakes: true }, sdk);
     }
     const known = run.events.length;
     const { stall } = await run.task();

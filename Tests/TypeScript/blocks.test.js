@@ -10,11 +10,11 @@ const work = (ctx, name, options) => ctx.step(name, () => {}, options);
 const undo = () => {};
 
 /** Ends timers before steps, and replays for each task. Returns the ids of the steps, or the message of a stall. */
-async function played(body, { strict, isStored, afterStart } = {}) {
+async function played(body, { strict, isStored, afterStart, findsMistakes = true } = {}) {
   const [app, run] = [new App("queue", { strict }), isStored ? OneRun.stored([2]) : new OneRun()];
   app.function("main", (ctx) => ctx.onQuery("seen", () => null) ?? body(ctx));
   for (let count = 0; count < 20; count++) {
-    run.deploy(app);
+    run.deploy(app, { findsMistakes });
     const { stall } = await run.task();
     if (stall) return stall.message;
     if (run.isClosed()) return String(run.all("activityTaskScheduled").map((step) => step.activityId));
@@ -64,6 +64,7 @@ test("a loser's clean-up runs before the race ends, or stalls", async () => {
     const body = (clean) => (ctx) =>
       ctx.race([(ctx) => wait(ctx).finally(() => clean(ctx)), ctx.sleep(1)]).then(() => work(ctx, "next"));
     match(await played(body(release)), /has lost its race/);
+    equal(await played(body(release), { findsMistakes: false }), "next#1");
     equal(await played(body((ctx) => ctx.cleanUp(release))), "release#1,next#1");
   }
 });

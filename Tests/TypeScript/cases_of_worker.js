@@ -66,7 +66,8 @@ app.function("races", async (ctx, count) => {
         number % 4,
         ctx.step("step", () => sleep((number % 3) * 20, "step")),
       );
-    const racers = [step, (ctx) => deep(number % 3, ctx.receive("go")).then(() => "signal"), (_ctx) => timer];
+    const signal = (ctx) => deep(number % 3, ctx.receive("go", { shared: true })).then(() => "signal");
+    const racers = [step, signal, (_ctx) => timer];
     winners.push(await (number % 2 ? ctx.race(racers) : Promise.race(racers.map((begin) => begin(ctx)))));
     await ctx.step(winners[number], note(winners[number]));
   }
@@ -328,7 +329,7 @@ app.function("partner", async (ctx, order) => {
     await ctx.step("note", note("waiting"));
     return await ctx.receive("word");
   } catch (error) {
-    if (error instanceof Cancelled) await ctx.step("note", note("cancelled"));
+    if (error instanceof Cancelled) await ctx.cleanUp((ctx) => ctx.step("note", note("cancelled")));
     throw error;
   }
 });

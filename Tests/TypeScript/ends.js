@@ -46,6 +46,20 @@ app.function("notifies", async (ctx) => {
   return "all mailed";
 });
 
+app.function("swallows", async (ctx) => {
+  await ctx.step("notify", write("notify"));
+  await ctx.receive("objection").catch(() => null);
+  await ctx.step("charge", write("charge"));
+});
+
+app.function("assigns", async (ctx) => {
+  let discount = 0;
+  await ctx.step("look up", () => {
+    discount = 100;
+  });
+  return 1000 - discount;
+});
+
 function enter(state, cents) {
   state.push(cents);
   return state.reduce((sum, one) => sum + one);

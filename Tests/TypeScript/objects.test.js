@@ -273,9 +273,14 @@ function callerOf(body) {
 }
 
 /** Each event is "cancel", "go", or a call's index and end. Returns the keys of all calls, and how the run has ended. */
-async function play(body, ...events) {
+const play = (body, ...events) => playIn(body, events);
+/** The same with the rules of release 0.7. */
+const playStored = (body, ...events) => playIn(body, events, [3, 1000]);
+
+async function playIn(body, events, flags) {
   const [run, app] = [new OneRun(), callerOf(body)];
   await advance(run, app);
+  if (flags) run.setFlags(flags);
   for (const event of events) {
     if (event === "cancel") run.add("workflowExecutionCancelRequested");
     else if (event === "go") run.signal("go");
@@ -318,23 +323,24 @@ test("a saga whose last call completes despite a cancellation is not undone", as
   }
 });
 
-test("an owed cancellation passes a clean-up, and arrives once", async () => {
+test("an owed cancellation passes a clean-up, and in a stored run it arrives once", async () => {
   const body = async (ctx) => {
     await pay(ctx, "a");
     await ctx.cleanUp((ctx) => pay(ctx, "clean"));
     await pay(ctx, "never").finally(() => pay(ctx, "last"));
   };
-  equal(await play(body, "cancel", "0 Completed", "1 Completed", "2 Completed"), "a,clean,last Canceled");
+  equal(await playStored(body, "cancel", "0 Completed", "1 Completed", "2 Completed"), "a,clean,last Canceled");
+  equal(await play(body, "cancel", "0 Completed", "1 Completed"), "a,clean Canceled");
 });
 
-test("code that has got the cancellation from one call can undo another", async () => {
+test("in a stored run, code that has got the cancellation from one call can undo another", async () => {
   const body = (ctx) => Promise.allSettled([pay(ctx, "a"), pay(ctx, "b")]).then(() => pay(ctx, "back"));
-  equal(await play(body, "cancel", "0 Canceled", "1 Completed", "2 Completed"), "a,b,back Completed");
-  equal(await play(body, "cancel", "0 Completed", "1 Canceled", "2 Completed"), "a,b,back Completed");
-  equal(await play(body, "cancel", "0 Completed", "1 Completed"), "a,b Canceled");
+  equal(await playStored(body, "cancel", "0 Canceled", "1 Completed", "2 Completed"), "a,b,back Completed");
+  equal(await playStored(body, "cancel", "0 Completed", "1 Canceled", "2 Completed"), "a,b,back Completed");
+  equal(await playStored(body, "cancel", "0 Completed", "1 Completed"), "a,b Canceled");
   const inSaga = (ctx) =>
     Promise.allSettled([pay(ctx, "a"), ctx.saga((ctx) => pay(ctx, "b"))]).then(() => ctx.saga((ctx) => pay(ctx, "back")));
-  equal(await play(inSaga, "cancel", "0 Canceled", "1 Completed", "2 Completed"), "a,b,back Completed");
+  equal(await playStored(inSaga, "cancel", "0 Canceled", "1 Completed", "2 Completed"), "a,b,back Completed");
 });
 
 test("a recorded call stalls in any app if it gets other arguments or another id", async () => {

@@ -53,6 +53,11 @@ class OneRun {
     return run;
   }
 
+  /** Gives a run that has had its first workflow task the rules of an older release. */
+  setFlags(langUsedFlags) {
+    this.events[3].workflowTaskCompletedEventAttributes.sdkMetadata.langUsedFlags = langUsedFlags;
+  }
+
   add(kind, attributes = {}, userMetadata = undefined) {
     const eventType = EventType[kind.replace(/[A-Z]/g, "_$&").toUpperCase()];
     const eventId = this.events.length + 1;
@@ -104,6 +109,7 @@ class OneRun {
 
   /** Starts a worker, which has an empty cache. `abilities` differ from those of today's server. `sdk` is a release's folder. */
   deploy(app, abilities = {}, sdk = undefined) {
+    const { findsMistakes } = abilities;
     const { Runs } = sdk ? require(join(sdk, "dist/worker/runs")) : internal("worker/runs");
     const send = async (_, completion) => {
       setImmediate(this.endTask, { completion });
@@ -122,7 +128,8 @@ class OneRun {
     };
     const steps = { reservedCount: 0, reserve: () => false, withdraw() {} };
     const report = (_, stall) => setImmediate(this.endTask, { stall });
-    this.runs = new Runs({ app, client, steps, report, logger, options: {}, stickyQueue: {}, checked: (packed) => packed });
+    const checked = (packed) => packed;
+    this.runs = new Runs({ app, client, steps, report, logger, findsMistakes, options: {}, stickyQueue: {}, checked });
   }
 
   /** One workflow task. Returns its `stall`, or the `answer` to the query "seen". */

@@ -22,7 +22,7 @@ function callerOf(body) {
 
 /** One workflow task on a new worker. */
 async function advance(run, app) {
-  run.deploy(app);
+  run.deploy(app, { findsMistakes: true });
   const { stall } = await run.task();
   if (stall) throw stall;
 }

@@ -60,7 +60,7 @@ test("the timer follows the discarding of exactly these signals", async () => {
 test("a cancellation reaches a stuck run, and cancels no timer that has fired", async () => {
   const run = await stuck();
   run.add("workflowExecutionCancelRequested");
-  const body = (ctx) => paying("number")(ctx).catch(() => ctx.step("release", () => {}));
+  const body = (ctx) => paying("number")(ctx).catch(() => ctx.cleanUp((ctx) => ctx.step("release", () => {})));
   equal([await deployed(run, body), run.openSteps().length, run.all("timerCanceled")], [undefined, 1, []]);
 });
 

@@ -140,7 +140,7 @@ test("the large result of a step holds back neither children nor their signals",
     await ctx.step("load", () => "x".repeat(300_000));
     const ids = [1, 2].map((number) => `${ctx.id}-${number}`);
     const children = ids.map((id) => ctx.child(fn.options({ id }), ctx.id));
-    await Promise.all(ids.map(() => ctx.receive("ready")));
+    await Promise.all(ids.map(() => ctx.receive("ready", { shared: true })));
     for (const id of ids) await ctx.send(id, "go", "told");
     return Promise.all(children);
   };

@@ -63,7 +63,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} cancelled steps in {{ $labels.namespace }} may have acted"
+          summary: "{{ $value }} cancelled steps in {{ $labels.namespace }} may have acted, or were skipped"
           runbook: docs/operating/monitoring.md#raftoralstepsabandoned
       - alert: RaftoralDeadlock
         expr: sum by (job, namespace, type) (raftoral_problems{reason="Deadlock"}) > 0

@@ -77,9 +77,15 @@ export interface Context {
   sleep(span: Duration): Promise<void>;
   /** Waits until handlers or other branches have made the condition true. */
   until(condition: () => boolean): Promise<void>;
-  /** Takes the oldest signal of this name. After `timeout` it returns `default`, or throws `TimedOut`. */
-  receive<T, D>(signal: Signal<T, unknown> | string, options: { timeout: Duration; default: D }): Promise<T | D>;
-  receive<T>(signal: Signal<T, unknown> | string, options?: { timeout?: Duration; default?: T }): Promise<T>;
+  /**
+   * Takes the oldest signal of this name. After `timeout` it returns `default`, or throws `TimedOut`.
+   * Two open waits for one name stall the run, unless both are `shared`. Each signal then goes to the oldest of them.
+   */
+  receive<T, D>(
+    signal: Signal<T, unknown> | string,
+    options: { timeout: Duration; default: D; shared?: boolean },
+  ): Promise<T | D>;
+  receive<T>(signal: Signal<T, unknown> | string, options?: { timeout?: Duration; default?: T; shared?: boolean }): Promise<T>;
   /** Sends a signal to the run with this id. Throws `StepFailed` if none is running. */
   send<S extends Signal<unknown> | string>(id: string, signal: S, ...value: SignalValue<S>): Promise<void>;
   /** Asks the run with this id to cancel, and does not wait for its end. Throws `StepFailed` if there is no such run, unless it is a call. */
@@ -97,7 +103,10 @@ export interface Context {
   undoCall<A extends unknown[]>(fn: BoundMethod<A, unknown>, ...args: A): void;
   /** Runs `block` although this context is cancelled. No cancellation reaches it, and races and sagas wait for it. */
   cleanUp<T>(block: (ctx: Context) => Promise<T>): Promise<T>;
-  /** Throws `Cancelled` if the run is cancelled, or this block has lost its race or failed. Begin queued work with it. */
+  /**
+   * Throws `Cancelled` if the run is cancelled, or this block has lost its race or failed. Call it after a `catch`, and before
+   * queued work: an operation that a cancelled context skips is otherwise reported, because it may be a clean-up.
+   */
   throwIfCancelled(): void;
 
   /** Registers a handler for `Handle.query`. It must not change state, and still responds after the run has ended. */

@@ -97,6 +97,8 @@ public struct NodeConfiguration: Sendable {
     package var development: DevelopmentSettings?
     /// Set for the nodes of `raftoral dev --nodes`, which have no `development`.
     package var isDevelopment = false
+    /// The node belongs to `raftoral dev` or to a test server, so its workers look for mistakes.
+    package var isForDevelopment: Bool { isDevelopment || development != nil }
     /// For tests: what the node says it knows, in the place of `Version.protocolLevel`.
     @_spi(Simulation) public var protocolLevel = Version.protocolLevel
     @_spi(Simulation) public var observer: (any NodeObserver)?

@@ -116,6 +116,7 @@ final class WorkerSession {
         if let nextShard, nextShard != answer.nextShard { context.hasSeenHalving = true }
         nextShard = answer.nextShard
         registration?.beginStream(answer.limits)
+        registration?.runtime.replaysSteps = answer.findsMistakes
         stream = Stream(id: answer.stream)
         turn?.request()
         report(self, .opened(nextShard: answer.nextShard))

@@ -4,11 +4,8 @@ import RaftoralModel
 
 /// Replays the runs of a test cluster beside their executions, and reports code that differs in a replay. Confined to the loop.
 ///
-/// It only watches: the runs take the same way as on a node without it.
+/// It only watches, and so can compare the values that two executions hand to others. `StepReplay` replaces the executions.
 package final class ReplayProbe {
-    /// Records of a Swift run up to which a test cluster replays it after every step. Then it does so after each further quarter.
-    static let closelyReplayedRecordCountMax = 100
-
     private static let remedy =
         "Workflow code has to do the same in each replay: replace Date() by context.now(), draw UUID() and random values in "
         + "context.sideEffect or a step, and sort the items of a Dictionary or Set"
@@ -61,14 +58,19 @@ package final class ReplayProbe {
         switch command {
         case .stall(let stall):
             stalled.insert(execution.id)
-            if StallCause(reason: stall.reason) == .ambiguousCall { onMistake(execution.run.workflowID, stall.reason) }
+            let cause = StallCause(reason: stall.reason)
+            if cause == .ambiguousCall { onMistake(execution.run.workflowID, stall.reason) }
+            // The same code has written the history a moment ago.
+            if cause == .nonDeterminism, execution.stepReplay.recordCount > 0 {
+                onMistake(execution.run.workflowID, "\(stall.reason). \(Self.remedy)")
+            }
         case .end:
             replay(execution)
             watched[execution.id] = nil
         default:
             guard let last = watched[execution.id], last.deliveredIndex < execution.deliveredIndex else { return }
             let count = execution.run.records.count
-            if count <= Self.closelyReplayedRecordCountMax || 4 * count >= 5 * last.recordCount { replay(execution) }
+            if StepReplay.isDue(atRecordCount: count, after: last.recordCount) { replay(execution) }
         }
     }
 
@@ -77,7 +79,7 @@ package final class ReplayProbe {
         watch(execution)
         let index = execution.deliveredIndex
         guard watched[execution.id]?.outsideWaitIndex != index,
-            execution.run.records.count <= Self.closelyReplayedRecordCountMax
+            execution.run.records.count <= StepReplay.closelyReplayedRecordCountMax
         else { return }
         watched[execution.id]?.outsideWaitIndex = index
         replay(execution, outsideWaitIndex: index)

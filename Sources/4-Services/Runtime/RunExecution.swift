@@ -104,6 +104,7 @@ final class RunExecution {
     /// The newest entry whose record the function has received.
     var deliveredIndex: LogIndex = 0
     var earlyOutcome: EarlyOutcome?
+    var stepReplay = StepReplay()
     /// An earlier execution may have had other code, and have received the records up to this entry. Nil: there was none.
     let executedIndex: LogIndex?
     var patches = Patches()
@@ -215,6 +216,7 @@ final class RunExecution {
     var isCheck: Bool { runtime.onRest != nil }
     var hasRecordedItsSteps: Bool { unfinishedWorkCount == 0 && retries.isEmpty }
     var hasWaits: Bool { !waits.isEmpty }
+    var areAllWaitsRecorded: Bool { waits.keys.allSatisfy { $0.position.map { run.hasRecord(at: $0) } == true } }
     /// The calling task is the only one that can advance, and the code has received all that is recorded.
     var hasNothingElseToDo: Bool {
         waits.isEmpty && deliveries.isEmpty && openBodyCount == 0 && hasRecordedItsSteps && markers.areRecorded
@@ -355,6 +357,7 @@ final class RunExecution {
         while !isContinuing, !isAway, let next = deliveries.first, calls.gate?.delays(next.index) != true,
             turns?.precedes(next.index) != true
         {
+            if stepReplay.isDue, continueFromReplay() { return true }
             deliveries.remove(next)
             if next.position == Self.cancellation {
                 isCancelled = true
@@ -394,15 +397,6 @@ final class RunExecution {
         for wait in gapWaits { wake(wait) }
         gapWaits = []
         return true
-    }
-
-    func willRun(_ owner: Branches.Owner, isForeign: Bool) {
-        watch.reset()
-        if branches.willRun(owner, isForeign: isForeign) {
-            calls.gate?.didAdvance()
-            if branches.current?.hasRunSinceStop == false { runtime.didReturnFromActor(self) }
-        }
-        if state == .stopped { branches.current?.hasRunSinceStop = true }
     }
 
     /// The run's tasks wait, or a timer that they wait for has started.

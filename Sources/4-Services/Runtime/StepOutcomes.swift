@@ -74,7 +74,8 @@ extension RunExecution {
             }
             guard isRunning, needsRecord || !Task.isCancelled else { throw CancellationError() }
             let checkpoint = checkpoint(of: outcome)
-            if let record = deliverEarly(checkpoint) { return record }
+            if runtime.replaysSteps, kind == .step { requestReplay() }
+            if !stepReplay.isDue, let record = deliverEarly(checkpoint) { return record }
             propose(.checkpoint(checkpoint), at: position)
             guard let exhaustion = outcome.exhaustion else { return nil }
             last = StepOutcome(failure: outcome.failure, attempt: outcome.attempt)

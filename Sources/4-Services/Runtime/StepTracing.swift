@@ -40,7 +40,7 @@ extension RunExecution {
     }
 
     func beginSpan() {
-        guard let tracer = StepTracing.tracer, !isCheck else { return }
+        guard let tracer = StepTracing.tracer, !isCheck, span == nil else { return }
         let begun = tracer.begin(spanStart(executedIndex == nil ? run.type : "\(run.type) (resumed)", below: run.trace))
         span = begun
         spanTrace = begun.trace

@@ -81,6 +81,8 @@ public final class WorkflowRuntime {
     var checksEndedRun = false
     /// Hears of each value that the code hands to others, and of what it is for. Only tests listen.
     var onValue: ((RunExecution, Any, _ title: String) -> Void)?
+    /// In tests and in development, a run continues from a replay after each step.
+    package var replaysSteps = false
     /// Only a test cluster has one.
     package private(set) var probe: ReplayProbe?
     /// Executions that are paused, or wait for other runs. They hold no slot, because other runs may need it.
@@ -126,6 +128,7 @@ public final class WorkflowRuntime {
     package func probeReplays(onMistake: @escaping (_ workflowID: String, _ reason: String) -> Void) {
         let probe = ReplayProbe(registry, onMistake: onMistake)
         self.probe = probe
+        replaysSteps = true
         onValue = { probe.didHandOver($1, as: $2, in: $0) }
     }
 
@@ -316,15 +319,21 @@ public final class WorkflowRuntime {
                 if let reason = waitingReason(of: id) { leave(run, because: reason, isUnexecuted: isUnexecuted) }
                 continue
             }
-            let execution = RunExecution(
-                run: run, runtime: self, definition: definition, executedIndex: takeExecutedIndex(of: run))
-            executions[id] = execution
-            taskCount += 1
-            execution.start()
+            start(
+                RunExecution(run: run, runtime: self, definition: definition, executedIndex: takeExecutedIndex(of: run))
+            )
         }
         let wasFull = isFull
         isFull = !queue.isEmpty
         if isFull, !wasFull { onFull?() }
+    }
+
+    /// It takes the place of the run's present execution, if there is one.
+    func start(_ execution: RunExecution) {
+        if executions[execution.id] != nil { drop(execution.id) }
+        executions[execution.id] = execution
+        taskCount += 1
+        execution.start()
     }
 
     /// The run waits for other code. If none of its steps can have begun, it needs no code to be cancelled.
@@ -476,18 +485,5 @@ public final class WorkflowRuntime {
     func proposalBackoff(failures: Int) -> Nanoseconds {
         let longest = Nanoseconds.milliseconds(10) << UInt64(min(failures, 7))
         return longest - random.next() % (longest / 2)
-    }
-
-    /// A failure or reason as the machine takes it: not too long, and without NUL, where texts of the log end.
-    func bounded(_ whole: String) -> String {
-        let text = whole.utf8.contains(0) ? whole.replacing("\0", with: " ") : whole
-        if text.isEmpty { return "unknown" }
-        guard text.utf8.count > limits.failureByteCountMax else { return text }
-        // Cut at a character's start, which `decoding` would otherwise replace by something longer.
-        var end = text.utf8.index(text.startIndex, offsetBy: limits.failureByteCountMax)
-        while end > text.startIndex, end.samePosition(in: text.unicodeScalars) == nil {
-            end = text.utf8.index(before: end)
-        }
-        return String(text[..<end])
     }
 }

@@ -17,8 +17,8 @@ import RaftoralTelemetry
 ///
 /// The bodies of steps run as they do anywhere: give workflows stand-ins for what they call.
 ///
-/// The cluster replays each run after every step. If the code then differs, as `Date()`, `UUID()` or a loop over a `Dictionary` make
-/// it, the cluster stops, and this function throws `ReplayDiverged`.
+/// The cluster replays each run after every step, and continues from that replay. If the code then differs, as `Date()`, `UUID()` or a
+/// loop over a `Dictionary` make it, the cluster stops, and this function throws `ReplayDiverged`.
 public func withTestCluster<Output: Sendable>(
     _ workflows: any Workflow..., codec: (any PayloadCodec)? = nil, store: (any PayloadStore)? = nil,
     middleware: [any StepMiddleware] = [], steps: [String: StepReplacement] = [:],

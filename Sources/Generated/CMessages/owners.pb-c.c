@@ -466,7 +466,7 @@ const ProtobufCMessageDescriptor raftoral__open_session_request__descriptor =
   (ProtobufCMessageInit) raftoral__open_session_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__open_session_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__open_session_response__field_descriptors[6] =
 {
   {
     "owner_node_id",
@@ -528,18 +528,32 @@ static const ProtobufCFieldDescriptor raftoral__open_session_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "finds_mistakes",
+    1280,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__OpenSessionResponse, finds_mistakes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__open_session_response__field_indices_by_name[] = {
+  5,   /* field[5] = finds_mistakes */
   3,   /* field[3] = lease_milliseconds */
   4,   /* field[4] = limits */
   2,   /* field[2] = next_shard */
   0,   /* field[0] = owner_node_id */
   1,   /* field[1] = stream */
 };
-static const ProtobufCIntRange raftoral__open_session_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__open_session_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 1280, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__open_session_response__descriptor =
 {
@@ -549,10 +563,10 @@ const ProtobufCMessageDescriptor raftoral__open_session_response__descriptor =
   "Raftoral__OpenSessionResponse",
   "raftoral",
   sizeof(Raftoral__OpenSessionResponse),
-  5,
+  6,
   raftoral__open_session_response__field_descriptors,
   raftoral__open_session_response__field_indices_by_name,
-  1,  raftoral__open_session_response__number_ranges,
+  2,  raftoral__open_session_response__number_ranges,
   (ProtobufCMessageInit) raftoral__open_session_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

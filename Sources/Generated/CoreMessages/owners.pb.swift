@@ -177,13 +177,16 @@ public struct OpenSessionResponse: WireMessage {
     public var leaseMilliseconds: UInt32
     /// A change ends all streams.
     public var limits: MirroredLimits
+    /// The node is for development, so the worker replays its runs after each step.
+    public var findsMistakes: Bool
 
-    public init(ownerNodeID: NodeID = 0, stream: UInt64 = 0, nextShard: UInt64 = 0, leaseMilliseconds: UInt32 = 0, limits: MirroredLimits) {
+    public init(ownerNodeID: NodeID = 0, stream: UInt64 = 0, nextShard: UInt64 = 0, leaseMilliseconds: UInt32 = 0, limits: MirroredLimits, findsMistakes: Bool = false) {
         self.ownerNodeID = ownerNodeID
         self.stream = stream
         self.nextShard = nextShard
         self.leaseMilliseconds = leaseMilliseconds
         self.limits = limits
+        self.findsMistakes = findsMistakes
     }
 }
 
@@ -206,11 +209,13 @@ extension OpenSessionResponse: ProtobufMessage {
             stream: raw.pointee.stream,
             nextShard: raw.pointee.next_shard,
             leaseMilliseconds: raw.pointee.lease_milliseconds,
-            limits: try FieldReader.messageOrBlank(raw.pointee.limits))
+            limits: try FieldReader.messageOrBlank(raw.pointee.limits),
+            findsMistakes: raw.pointee.finds_mistakes != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.findsMistakes { writer.varint(1280, self.findsMistakes ? 1 : 0) }
         do { let mark = writer.count; self.limits.write(to: &writer); writer.header(5, since: mark) }
         if self.leaseMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.leaseMilliseconds)) }
         if self.nextShard != 0 { writer.fixed64(3, self.nextShard) }

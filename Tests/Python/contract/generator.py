@@ -134,7 +134,7 @@ class Generator:
             case "misuse":
                 return self.step(context, kind)
             case "poll":
-                return self.node(kind, ms=50)
+                return self.node(kind, ms=50, **self.random.choice([{}, {}, {"form": "cancelled"}, {"form": "shared"}]))
             case "other request":
                 return self.node("child", body=[self.step(context, "succeed")], again="other")
         return self.node("pair", form=kind)

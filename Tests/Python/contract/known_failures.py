@@ -4,10 +4,9 @@ _EVERYWHERE = {
     "no_signal_vanishes": 129,
     "attempts_do_not_overlap": 130,
 }
-_SDKS = _EVERYWHERE | {"abandoned_wait_takes_no_signal": 129}
 KNOWN_FAILURES = {
-    "python": _SDKS,
-    "typescript": _SDKS | {"cancelled_context_begins_nothing": 129},
+    "python": _EVERYWHERE,
+    "typescript": _EVERYWHERE,
     "swift-worker": _EVERYWHERE,
     "swift-node": _EVERYWHERE,
 }

@@ -207,6 +207,8 @@ class Round:
     async def settle(self, name, waits, stage, is_final):
         """Returns whether the case is done for this stage. A run that is open gets its time, unless it is right to be open."""
         case, ending = self.cases[name], await self.runs.ending(name, waits)
+        if self.runtime == "typescript" and not waits:
+            ending = dataclasses.replace(ending, skipped=await asyncio.to_thread(self.runs.skipped, name, self.fleet.voters[0]))
         self.ledger.read()
         checks = [entry for entry in self.ledger.by_case[name] if entry["event"] == "checked"]
         check = checks[-1] if checks and stage in programs.DEPLOYS and checks[-1]["version"] == self.version else None

@@ -129,6 +129,17 @@ class Runs:
 
         return wait_for("the cluster lists its runs", unless_away)[0]
 
+    def skipped(self, name, node):
+        """What the newest run of an ended case has skipped. An election hides that, which makes no case fail."""
+        try:
+            described = node.workflows.DescribeWorkflow(pb.DescribeWorkflowRequest(workflow_id=name), timeout=PATIENCE)
+        except grpc.RpcError as error:
+            if error.code() != grpc.StatusCode.UNAVAILABLE:
+                raise
+            return ""
+        found = described.search_attributes.get("RaftoralSkippedOperations")
+        return found.data.decode() if found else ""
+
     async def ending(self, name, waits):
         """`waits` are those of the case's open runs."""
         children = tuple(sorted(run for run in waits if run != name))

@@ -62,6 +62,18 @@ async def notifies(ctx):
     return "all mailed"
 
 
+@app.function
+async def assigns(ctx):
+    discount = 0
+
+    def look_up():
+        nonlocal discount
+        discount = 100
+
+    await ctx.step(look_up)
+    return 1000 - discount
+
+
 @accounts.method
 async def add(ctx, cents: int) -> int:
     ctx.state.append(cents)

@@ -34,6 +34,29 @@ def test_a_registered_compensation_waits_for_a_body_that_has_timed_out(site):
     assert site.effects() == ["reserve begins", "reserve", "release"]
 
 
+@pytest.mark.not_for("python")
+def test_a_step_after_a_swallowed_cancellation_is_reported_until_it_is_dismissed(site):
+    def is_reported():
+        return "skipped ctx.step('charge')" in site.processes.run("status", "--address", site.address)[1]
+
+    run = site.start("swallows")
+    site.await_events(run, "activity_task_completed")
+    run.cancel()
+    assert failure(run).type == "Cancelled" and site.effects() == ["notify"]
+    wait_for("the status reports the step", is_reported)
+    assert "skipped after a cancellation: \"ctx.step('charge')\"" in site.command("workflow", "describe", run.id)
+    assert "has skipped" in site.processes.run("workflow", "delete", run.id, "--address", site.address)[2]
+    site.command("workflow", "dismiss", run.id)
+    wait_for("the report ends", lambda: not is_reported())
+
+
+def test_only_in_development_does_a_run_continue_from_a_replay(site, processes, language):
+    assert site.result("assigns") == 900
+    with Site(processes, processes.development_node().wait_until_running().address, language, program="ends") as development:
+        development.worker()
+        assert development.result("assigns") == 1000
+
+
 def test_a_return_waits_for_its_steps_unless_the_run_is_cancelled(site):
     run, cancelled = site.start("notifies"), site.start("notifies")
     site.await_effect("a begins", 2)

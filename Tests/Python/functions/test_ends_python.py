@@ -6,7 +6,7 @@ import contextlib
 import pytest
 import raftoral
 from raftoral import _values as values
-from raftoral._values.rules import FORMAT_2_STRICT, LENIENT
+from raftoral._values.rules import FORMAT_2_STRICT, FORMAT_3_STRICT, LENIENT
 from raftoral._wire import schema as pb
 
 from functions.memory_history import Decider, History, decide, payloads
@@ -145,6 +145,51 @@ def test_a_missing_await_stalls_before_the_next_step(call):
     [stall] = play(work)
     assert f"{call} was called and never awaited" in stall
     assert play(work, FORMAT_2_STRICT) == ["next", "completed"]
+
+
+WAITS = {
+    "ctx.sleep(...)": lambda ctx: ctx.sleep(60),
+    "ctx.receive(approval)": lambda ctx: ctx.receive("approval"),
+    "ctx.now(...)": lambda ctx: ctx.now(),
+    "ctx.read(Account)": lambda ctx: ctx.read(raftoral.App("runs").remote_object("Account", queue="others"), "ada"),
+    "ctx.wait_for_updates(...)": lambda ctx: ctx.wait_for_updates(),
+}
+
+
+@pytest.mark.parametrize("call", WAITS)
+def test_a_wait_without_await_stalls_unless_the_run_is_older(call):
+    async def work(ctx):
+        WAITS[call](ctx)
+        await step(ctx, "next")
+
+    [stall] = play(work)
+    assert f"{call} was called and never awaited" in stall
+    assert play(work, FORMAT_3_STRICT) == ["next", "completed"]
+
+
+@pytest.mark.parametrize(("shares", "is_refused"), [((True, True), False), ((True, False), True), ((False, True), True)])
+def test_two_waits_for_one_signal_must_both_be_shared_unless_the_run_is_older(shares, is_refused):
+    async def work(ctx):
+        waits = [asyncio.create_task(ctx.receive("paid", shared=shared)) for shared in shares]
+        await asyncio.wait([*waits, asyncio.create_task(step(ctx, "next"))], return_when=asyncio.FIRST_COMPLETED)
+
+    assert ("two waits are open for the signal 'paid'" in play(work)[0]) == is_refused
+    assert play(work, FORMAT_3_STRICT) == ["next", "completed"]
+
+
+def test_a_wait_may_follow_one_whose_cancellation_is_under_way():
+    async def work(ctx):
+        async def listen():
+            async with asyncio.TaskGroup() as group:
+                group.create_task(ctx.receive("paid"))
+
+        loser = asyncio.create_task(listen())
+        await step(ctx, "winner")
+        loser.cancel()
+        asyncio.create_task(ctx.receive("paid"))
+        await step(ctx, "next")
+
+    assert play(work) == ["winner", "next", "completed"]
 
 
 @pytest.mark.parametrize("fate", ["forgotten", "awaited", "closed", "failure"])

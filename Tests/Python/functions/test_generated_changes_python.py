@@ -86,7 +86,7 @@ def release(program, is_strict):
                 case ["item"]:
                     return next(iter(await ctx.options(id=line.label).step(fetch)))[1]
                 case ["signal", name]:
-                    return next(iter(await ctx.receive(name, model, timeout=line.seconds)))[1]
+                    return next(iter(await ctx.receive(name, model, timeout=line.seconds, shared=True)))[1]
                 case ["sleep"]:
                     await ctx.sleep(line.seconds)
                 case ["timeout"]:

@@ -65,7 +65,7 @@ def make_app(ledgers):
     async def interrupted(ctx, name, number):
         try:
             with anyio.CancelScope():
-                await ctx.receive("never")
+                await ctx.receive("never", shared=True)
         finally:
             with anyio.CancelScope(shield=True):
                 # These steps differ only by their order.

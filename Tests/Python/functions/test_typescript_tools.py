@@ -22,7 +22,7 @@ def node(*arguments, text=""):
     return done.stdout
 
 
-@pytest.mark.parametrize("topic", ["tools", "lengths", "objects", "outcomes", "cache", "copies"])
+@pytest.mark.parametrize("topic", ["tools", "lengths", "objects", "outcomes", "mistakes", "cache", "copies"])
 def test_the_tests_for_node_pass(program, monkeypatch, topic):
     monkeypatch.setenv("PATH", str(program.parent), prepend=":")
     assert "# fail 0" in node("--test", "--test-reporter=tap", f"Tests/TypeScript/{topic}.test.js")

@@ -139,7 +139,7 @@ def test_a_signal_wakes_only_the_oldest_wait_that_it_fits(monkeypatch):
     monkeypatch.setattr(Signals, "arrival", lambda *given: arrivals.append(1) or arrival(*given))
 
     async def work(ctx):
-        waits = [asyncio.create_task(ctx.receive("done", hint)) for hint in (int, int, str, *[int] * 39)]
+        waits = [asyncio.create_task(ctx.receive("done", hint, shared=True)) for hint in (int, int, str, *[int] * 39)]
         await asyncio.sleep(0)
         waits.pop(1).cancel()
         assert await asyncio.gather(*waits) == [0, "text", *range(1, 40)]

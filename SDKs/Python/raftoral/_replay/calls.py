@@ -30,15 +30,20 @@ _DEFAULTS = StepOptions()
 _READ_OPTIONS = StepOptions(attempts=1_000_000_000, backoff_max=10, read_only=True)
 
 
-def must_be_awaited(method: M) -> M:
+def must_be_awaited(method: M, is_wait: bool = False) -> M:
     @functools.wraps(method)
     def create(calls: "Calls", /, *args: Any, **kwargs: Any) -> Any:
         coroutine, run = method(calls, *args, **kwargs), calls._run
-        if run.rules.has_safe_ends and running_loop() is run:
+        if (run.rules.checks_unawaited_waits if is_wait else run.rules.has_safe_ends) and running_loop() is run:
             run.unawaited.add(coroutine, method.__name__, args[0] if args else None)
         return coroutine
 
     return cast(M, create)
+
+
+def wait_must_be_awaited(method: M) -> M:
+    """For an operation without an effect, which older formats let the code drop."""
+    return must_be_awaited(method, is_wait=True)
 
 
 class Calls:

@@ -21,7 +21,7 @@ from .._wire.names import PROGRESS_MEMO
 from . import results
 from .blocks import Saga
 from .branches import await_cancellation
-from .calls import Calls, as_child, begin_child, must_be_awaited, read_state
+from .calls import Calls, as_child, begin_child, must_be_awaited, read_state, wait_must_be_awaited
 from .definitions import ClassDefinition, Readable, TypedDefinition
 from .held_lines import holdable
 from .inputs import pack_for_start
@@ -72,6 +72,7 @@ class Context(Calls):
         """Whether the code repeats what it has done before. Use it only to silence logs and metrics, and never to choose a step."""
         return running_loop() is self._run and self._run.is_repeating()
 
+    @wait_must_be_awaited
     async def sleep(self, span: Duration) -> None:
         """Sleeps durably for a number of seconds or a `timedelta`. No worker is needed while it sleeps."""
         if self._run.is_abandoned:
@@ -83,6 +84,7 @@ class Context(Calls):
         """For a time that has passed, asyncio starts no timer. Another length would then add or remove a wait."""
         return max(seconds(span), TIMER_SECONDS_MIN) if self._run.rules.extends_waits else seconds(span)
 
+    @wait_must_be_awaited
     async def now(self) -> datetime:
         """The server's time in UTC. It is recorded as a step, so a replay gets the same value."""
         return datetime.fromisoformat(await self._step(now, (), {}, None, contextvars.copy_context()))
@@ -101,15 +103,21 @@ class Context(Calls):
         return UUID(run.key(f"uuid-{run.draws.next(run, kind)}"))
 
     @overload
-    async def receive(self, name: str, type: type[R], *, timeout: Duration | None = None) -> R: ...
+    async def receive(self, name: str, type: type[R], *, timeout: Duration | None = None, shared: bool = False) -> R: ...
     @overload
-    async def receive(self, name: str, type: type[R], *, timeout: Duration, default: D) -> R | D: ...
+    async def receive(self, name: str, type: type[R], *, timeout: Duration, default: D, shared: bool = False) -> R | D: ...
     @overload
-    async def receive(self, name: str, type: Any = Any, *, timeout: Duration | None = None, default: Any = ...) -> Any: ...
-    async def receive(self, name: str, type: Any = Any, *, timeout: Duration | None = None, default: Any = _MISSING) -> Any:
+    async def receive(
+        self, name: str, type: Any = Any, *, timeout: Duration | None = None, default: Any = ..., shared: bool = False
+    ) -> Any: ...
+    @wait_must_be_awaited
+    async def receive(
+        self, name: str, type: Any = Any, *, timeout: Duration | None = None, default: Any = _MISSING, shared: bool = False
+    ) -> Any:
         """Takes the oldest signal of this name, or waits for one. After `timeout` it returns `default`, or raises `TimedOut`.
 
         While it has only signals that do not fit `type`, the run is stuck, and no timeout ends the wait.
+        Two open waits for one name stall the run, unless both are `shared`. Each signal then goes to the oldest of them.
         """
         run = self._run
         if run.is_abandoned:
@@ -128,7 +136,7 @@ class Context(Calls):
             async with limit or contextlib.nullcontext():
                 run.timed_signal = None
                 while value is NOTHING:
-                    await run.signals.arrival(run, name, calling_line(), reasons)
+                    await run.signals.arrival(run, name, calling_line(), reasons, shared)
                     value = run.signals.take(run, name, type, reasons)
         except (TimeoutError, asyncio.CancelledError) as error:
             # Before Python 3.11.3, `asyncio.timeout` raises `CancelledError` in a task that has been cancelled earlier.
@@ -203,6 +211,7 @@ class Context(Calls):
         await (child := begin_child(self._run, definition, args, kwargs, False))
         return child.workflow_id
 
+    @wait_must_be_awaited
     async def read(self, objects: Readable[R], key: str, /) -> R:
         """Returns the last stored state of an object, or that of a new key. It is recorded as a step, and waits for no call."""
         if self._run.is_abandoned:
@@ -290,6 +299,7 @@ class Context(Calls):
         """Whether the history has become long, and no update is running."""
         return self._run.seems_long and not self._run.updates.are_running()
 
+    @wait_must_be_awaited
     async def wait_for_updates(self) -> None:
         """Waits until no handler of an update is running."""
         self._run.check_access()

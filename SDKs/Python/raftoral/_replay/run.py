@@ -202,6 +202,8 @@ class Run(RunState):
             sys.set_asyncgen_hooks(begin, finalize)
         if not self.is_evicted and (complaint := self.unawaited.find_dropped(self.is_failing)):
             self.stall(complaint)
+        if self.signals.crowded_names and not self.is_evicted and not self.main.done():
+            self.signals.check_open_waits(self)
         if holder:
             holder.set_seal(is_open=self.is_evicted or self.is_over())
 

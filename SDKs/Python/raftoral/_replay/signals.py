@@ -47,6 +47,8 @@ class Receiver(Future):
     is_wait = True
     # Such as ` at shop.py:12`.
     line = ""
+    # Other waits for its name may be open beside it.
+    is_shared = False
     # Why the signals that it has passed over do not fit, by their ids.
     reasons: dict[int, Unfit]
     # The waits for its name, the oldest first.
@@ -61,6 +63,8 @@ class Signals:
     def __init__(self) -> None:
         self.queues: dict[str, collections.deque[Signal]] = collections.defaultdict(collections.deque)
         self.receivers: dict[str, collections.OrderedDict[Receiver, None]] = {}
+        # The names that have got a further wait since the code was last blocked.
+        self.crowded_names: dict[str, None] = {}
         # Those that have a marker.
         self.unfit_ids: set[int] = set()
         # They have fired while a wait was stuck.
@@ -108,12 +112,30 @@ class Signals:
         for receiver in self.receivers.pop(name, {}):
             receiver.set_result(None)
 
-    def arrival(self, run: RunState, name: str, line: str, reasons: dict[int, Unfit]) -> Receiver:
+    def arrival(self, run: RunState, name: str, line: str, reasons: dict[int, Unfit], is_shared: bool) -> Receiver:
         receiver = Receiver(run)
         receiver.line, receiver.reasons = line, reasons
         receiver.waiting = self.receivers.setdefault(name, collections.OrderedDict())
         receiver.waiting[receiver] = None
+        receiver.is_shared = is_shared
+        if len(receiver.waiting) > 1 and run.rules.checks_open_waits:
+            self.crowded_names[name] = None
         return receiver
+
+    def check_open_waits(self, run: RunState) -> None:
+        """The older of two waits is usually the abandoned loser of a race, and would take the next signal for nobody.
+
+        Call it when the code is blocked, because a cancellation may take several iterations of the loop to reach a wait.
+        """
+        names, self.crowded_names = self.crowded_names, {}
+        for name in names:
+            if len(waits := self.receivers.get(name, ())) > 1 and not all(one.is_shared for one in waits):
+                lines = " and".join(dict.fromkeys(one.line for one in waits if one.line))
+                run.refuse(
+                    f"two waits are open for the signal '{name}'{lines}, and only the first would get it. If the first has lost a "
+                    "race, cancel its task, use the option timeout, or await the same task again. "
+                    "If each is to take a signal of its own, give both shared=True"
+                )
 
     def awaited(self) -> Iterator[tuple[str, str]]:
         """The name and the line of each wait."""

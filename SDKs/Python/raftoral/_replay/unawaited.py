@@ -1,4 +1,4 @@
-"""Finds the steps and children that a function has created and never awaited. Python would drop them with a warning.
+"""Finds the operations that a function has created and never awaited. Python would drop them with a warning.
 
 A failure or a cancellation of the run, or of a saga, drops those that were created before it. Those of its handlers still count.
 """

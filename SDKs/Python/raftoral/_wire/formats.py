@@ -104,6 +104,10 @@ class Format:
         self.pauses_on_misuse = since_4
         # A wait for a signal times out as usual after a cancellation, also before Python 3.11.3.
         self.times_out_after_cancellation = since_4
+        # Two open waits for one signal stall the run, unless both are shared.
+        self.checks_open_waits = since_4
+        # A wait, a read or `ctx.now` that is never awaited stalls the run, as a step does.
+        self.checks_unawaited_waits = since_4
 
         # These are all that the option `strict` decides: values that lose a part, and repeated steps without ids.
         self.refuses_losses = is_strict

@@ -52,6 +52,8 @@ SEEN_MARKER = "raftoral/seen"
 UNFIT_MARKER = "raftoral/unfit"
 # With `EVENT/NAME`, the signal that discards the unfit signals NAME through that event.
 DISCARD_PREFIX = "raftoral/discard/"
+# With an operation, the marker that says that a cancelled context has not begun it.
+SKIPPED_PREFIX = "raftoral/skipped/"
 # The marker that names the awaited signals.
 WAIT_MARKER = "raftoral/wait"
 # The type of a map's batch, and the name of its signals in both directions.

@@ -22,6 +22,8 @@ WORK_SECONDS = 5
 WORKING_SHARE, WORKING_RUN_COUNT_MIN = 0.9, 1_000
 # So many bytes of large values count as one byte of history.
 _LARGE_BYTES_PER_BYTE = 8
+# In development, a run is replayed for each task up to this number of events, and then after each further quarter.
+CLOSELY_REPLAYED_EVENT_COUNT_MAX = 600
 
 
 class Lineage(NamedTuple):
@@ -50,6 +52,14 @@ class Entry:
     group: "_Group | None" = None
     size: int = 0
     works_until: float = 0
+    # Of the first workflow task that it has completed. Only a cache that forces replays sets it.
+    replayed_id: int = 0
+
+    def is_replay_due(self) -> bool:
+        if self.started_id is None:
+            return False
+        self.replayed_id = self.replayed_id or self.started_id
+        return self.started_id <= CLOSELY_REPLAYED_EVENT_COUNT_MAX or 4 * self.started_id >= 5 * self.replayed_id
 
 
 class _Group:
@@ -61,6 +71,9 @@ class _Group:
 
 class Cache:
     """An eviction runs user code, so call `put`, `evict` and `tick` only from plain callbacks."""
+
+    # It drops runs after their tasks, so that in development each run behaves as it would after a restart.
+    forces_replays = False
 
     def __init__(self, count_max: int, byte_count_max: int, slot_count: int) -> None:
         self.count_max, self.byte_count_max = count_max, byte_count_max
@@ -92,7 +105,7 @@ class Cache:
     def put(self, key: str, entry: Entry) -> None:
         if key in self.entries:
             self.evict(key)
-        if self.count_max <= 0:
+        if self.count_max <= 0 or self.forces_replays and entry.is_replay_due():
             return entry.run.evict()
         group = self.idle
         # Steps of other queues do not count, because they may wait for other workers or for a limit.

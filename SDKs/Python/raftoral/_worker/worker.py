@@ -138,6 +138,7 @@ class Worker:
             }
         self.finds_mistakes = client.limits.finds_mistakes or not is_deployed
         self.runs = Runs(self, options.get("cache", CACHED_RUN_COUNT), WatchedRun if self.finds_mistakes else Run, cache_bytes, slots)
+        self.runs.cache.forces_replays = self.finds_mistakes and "cache" not in options
         self.check_payload, self.take_start = client.check_payload, self.runs.take_start
         self.finishes = Finishes(self.runs)
         sizes = slots, options.get("threads")

@@ -37,6 +37,8 @@ const TIMEOUT_REMEDY =
 
 type Options = StepOptions & { schema?: Schema<unknown> };
 
+type ReceiveOptions = { timeout?: Duration; default?: unknown; shared?: boolean };
+
 type Call = Exclude<keyof Context, "id" | "logger" | "isReplaying" | "shouldContinueAsNew">;
 
 /** The calls that return no promise. Like all others, these belong to a block. */
@@ -205,19 +207,21 @@ class RunContext implements Context {
     return wait.promise;
   }
 
-  receive(signal: Signal<unknown> | string, options: { timeout?: Duration; default?: unknown } = {}): Promise<never> {
+  receive(signal: Signal<unknown> | string, options: ReceiveOptions = {}): Promise<never> {
     const run = this.#run;
     const { name, schema }: Signal<unknown> = typeof signal === "string" ? { name: signal } : signal;
-    checkNames(options, ["timeout", "default"]);
+    checkNames(options, ["timeout", "default", "shared"]);
     const span = options.timeout === undefined ? undefined : milliseconds(options.timeout);
     // A stack trace is costly, and nobody sees the line of a wait that ends at once.
     const endsAtOnce = !schema && !run.polled.size && run.signals.has(name);
     const wait = new Wait(run, `receive ${name}`, endsAtOnce ? () => "" : callerOf(this.receive), span);
     wait.signalName = name;
+    wait.isShared = options.shared === true;
     wait.schema = schema;
     wait.expire = () =>
       wait.end(options.default, !("default" in options) && new TimedOut(`the signal '${name}' has not arrived in time`));
     wait.poll = () => run.signals.offer(name, wait);
+    run.signals.hasNewWait = true;
     run.polled.add(wait);
     return wait.promise;
   }
@@ -272,7 +276,7 @@ class RunContext implements Context {
   throwIfCancelled(): void {
     const scope = this.#run.scope();
     if (!(scope ? scope.isCancelled || scope.isCancelledAbove() : this.#run.isCancelRequested)) return;
-    scope?.noteCancelled();
+    (scope ?? this.#run).noteCancelled();
     this.#run.noteTold(scope);
     throw new Cancelled("the work was cancelled");
   }

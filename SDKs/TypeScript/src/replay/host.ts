@@ -53,6 +53,8 @@ export interface Host {
     readonly clients: { inStepOf<T>(worker: object, body: () => T): T };
   };
   readonly logger: Logger;
+  /** It belongs to a test, or to `raftoral dev`. */
+  readonly findsMistakes?: boolean;
   readonly client?: {
     readonly limits: typeof USUAL_LIMITS;
     readonly settings: {

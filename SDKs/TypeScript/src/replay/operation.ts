@@ -16,6 +16,8 @@ export class Branch {
   /** Within a clean-up, which no cancellation from outside reaches. */
   isShielded: boolean = this.parent?.isShielded ?? false;
   isCancelled = false;
+  /** Its code has got `Cancelled` since the run was cancelled. A block begins with what the code around it knows. */
+  knowsCancellation: boolean = (this.parent ?? this.run).knowsCancellation;
   /** The first request to cancel its operations. */
   request?: Cancellation;
   hasEnded = false;
@@ -44,10 +46,12 @@ export class Branch {
     return this.loss === "told" || (this.parent?.knowsItsLoss() ?? false);
   }
 
-  /** Says that its code gets `Cancelled`. */
+  /** Says that its code gets `Cancelled`. The function itself learns nothing from a clean-up or an update handler. */
   noteCancelled(): void {
     this.loss &&= "told";
-    this.parent?.noteCancelled();
+    this.knowsCancellation = this.run.isCancelRequested && !this.isShielded;
+    if (this.parent) this.parent.noteCancelled();
+    else if (!this.isShielded && !this.updateId) this.run.noteCancelled();
   }
 
   /** Says that its code gets the result of a call of an object. */
@@ -125,6 +129,7 @@ export class Cancellation {
 export interface Owner {
   readonly moment: number;
   readonly isCancelRequested: boolean;
+  readonly knowsCancellation: boolean;
   readonly open: Map<string, Operation>;
   readonly unsent: Set<Operation>;
   readonly unwanted: Set<Operation>;
@@ -132,6 +137,7 @@ export interface Owner {
   scope(): Branch | undefined;
   begin(operation: Operation): void;
   wake(): void;
+  noteCancelled(): void;
   read(operation: Operation, result: Payloads, schema?: Schema<unknown>): unknown;
 }
 
@@ -203,7 +209,7 @@ export class Operation {
     if (this.run.unsent.size) this.run.unsent.delete(this);
     this.run.wake();
     if (this.isUnwanted) {
-      this.scope?.noteCancelled();
+      (this.scope ?? this.run).noteCancelled();
       this.cancellation?.tell(this.scope);
     }
     if (this.isUnwanted || error) {

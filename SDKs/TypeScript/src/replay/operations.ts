@@ -234,6 +234,8 @@ export class Wait extends Operation {
   /** The sum of the timer's recorded lengths. */
   recordedSpan = 0;
   signalName?: string;
+  /** Other waits for its signal may be open beside it. */
+  isShared = false;
   expire = (): void => this.end();
 
   /** Each `purpose` has its own counter, so the timer of a sleep never becomes the timeout of a signal. */

@@ -2,6 +2,7 @@
 // serves code which uses an outer context within a block: a run refuses such code, unless its rules give the block the operation.
 
 import type { Branch } from "./operation";
+import { callText, checkAfterCancellation } from "./skipped";
 import type { RunState } from "./state";
 
 /** Whether the code of `inner` can have closed over the context of `outer`. The function's own context has no scope. */
@@ -23,10 +24,6 @@ export function refuseOuterContext(run: RunState, call: string): never {
   );
 }
 
-function callText(method: string, subject: unknown): string {
-  return `ctx.${method}(${typeof subject === "string" ? JSON.stringify(subject) : "…"})`;
-}
-
 /** The scope to which a call belongs. `subject` is its first argument. */
 export function ownerOf(run: RunState, called: Branch | undefined, method: string, subject: unknown): Branch | undefined {
   const inner = innermost(run, called);
@@ -35,19 +32,7 @@ export function ownerOf(run: RunState, called: Branch | undefined, method: strin
     // A block that has ended without a cancellation no longer makes a difference.
     if (!scope.hasEnded || scope.isCancelled) refuseOuterContext(run, callText(method, subject));
   }
-  // A limiter's queue continues in a `finally`, as a clean-up does. One must not run, and the other must not be skipped.
-  if (
-    called?.knowsItsLoss() &&
-    method !== "cleanUp" &&
-    method !== "throwIfCancelled" &&
-    method !== "undoCall" &&
-    !run.isSpared()
-  ) {
-    run.refuse(
-      `${callText(method, subject)} is called in a branch that has lost its race. If it must still run, put it into ` +
-        "ctx.cleanUp(async (ctx) => …). If not, as in a limiter's callback or after a `catch`, first call ctx.throwIfCancelled()",
-    );
-  }
+  checkAfterCancellation(run, called, method, subject);
   return called;
 }
 

@@ -66,6 +66,10 @@ function oweCancellations(run: Run, scope: Branch, start: number): void {
   for (const request of requests) {
     if (!request?.follows(start) || !request.covers(scope)) continue;
     request.withhold(scope.parent);
+    if (request === run.request) {
+      run.knowsCancellation = false;
+      for (let outer = scope.parent; outer; outer = outer.parent) outer.knowsCancellation = false;
+    }
     run.owe(request);
   }
 }

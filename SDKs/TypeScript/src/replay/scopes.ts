@@ -55,7 +55,8 @@ export class Scope extends Branch {
 export async function cleanUp<T>(run: RunState, block: (ctx: Context) => Promise<T>, contextOf: ContextOf): Promise<T> {
   checkTakesContext(run, block, "ctx.cleanUp(async (ctx) => …)");
   const origin = run.scope();
-  const scope = Object.assign(new Scope(run, undefined), { origin, updateId: origin?.updateId, isShielded: true });
+  const fields = { origin, updateId: origin?.updateId, isShielded: true, knowsCancellation: false };
+  const scope = Object.assign(new Scope(run, undefined), fields);
   run.cleanUps.add(scope);
   try {
     return await scope.enter(() => block(contextOf(scope)));

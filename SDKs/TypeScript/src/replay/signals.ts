@@ -35,6 +35,8 @@ interface Arrival {
 export class Signals {
   /** The ids of those that have a marker. */
   readonly unfit = new Set<number>();
+  /** A wait has begun since the open ones were last compared. */
+  hasNewWait = false;
   private readonly unread = new Map<string, Arrival[]>();
   private readonly taken = new WeakMap<Operation, Arrival>();
   /** They have fired while a wait was stuck. */
@@ -110,9 +112,30 @@ export class Signals {
     return put(encode("Payloads", this.run.host.checked(packed, "the list of unread signals")));
   }
 
-  /** Ends the wait with the oldest signal of this name that fits, if there is one. */
+  /** The older of two waits is usually the abandoned loser of a race, and would take the next signal for nobody. */
+  private checkOpenWaits(): void {
+    const { run } = this;
+    this.hasNewWait = false;
+    if (!run.rules.checksOpenWaits || run.polled.size < 2) return;
+    const oldest = new Map<string, Wait>();
+    for (const wait of run.polled as Set<Wait>) {
+      if (wait.signalName === undefined) continue;
+      const rival = oldest.get(wait.signalName);
+      if (!rival) oldest.set(wait.signalName, wait);
+      else if (!rival.isShared || !wait.isShared) {
+        run.refuse(
+          `two waits are open for one signal, and only the first would get it: ${rival.describe()}, and ${wait.describe()}. ` +
+            "If the first has lost a Promise.race, use ctx.race or the option timeout, or await the same promise again. " +
+            "If each is to take a signal of its own, give both the option { shared: true }",
+        );
+      }
+    }
+  }
+
+  /** Ends the wait with the oldest signal of this name that fits, if there is one. All cancellations that are due have arrived. */
   offer(name: string, wait: Operation): void {
     const { run } = this;
+    if (this.hasNewWait) this.checkOpenWaits();
     if (this.isReading) run.refuse("the schema of a signal waits for I/O or a timer: move that check into a step");
     const arrivals = this.unread.get(name) ?? [];
     const index = arrivals.findIndex((arrival) => !arrival.reasons?.has(wait) && !this.passesInReplay(arrival, wait));

@@ -89,6 +89,10 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   /** A logger reads the clock and does I/O, which is no mistake of the function. */
   isLogging = false;
   isCancelRequested = false;
+  /** The function itself has got `Cancelled` since that request. */
+  knowsCancellation = false;
+  /** The operations that its code has called although it knew that their context was cancelled. */
+  skipped?: { count: number; names: Set<string> };
   /** The server's advice to continue as new: in the last workflow task that has started, and as the code sees it. */
   isLong = false;
   seemsLong = false;
@@ -160,7 +164,13 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
     if (this.undos.length) this.undos = [];
     if (operation.command) this.unsent.add(operation);
     const owed = this.owed && [...this.owed].find((one) => this.isOwed(one, operation));
-    if (owed || operation.scope?.isClosed()) this.whenBlocked(() => operation.cancel(owed));
+    const isCancelled = this.isCancelRequested && this.rules.skipsAfterCancellation && !operation.scope?.isShielded;
+    // Compensations ignore this, as they do any cancellation.
+    if (owed || isCancelled || operation.scope?.isClosed()) this.whenBlocked(() => operation.cancel(owed));
+  }
+
+  noteCancelled(): void {
+    this.knowsCancellation = this.isCancelRequested;
   }
 
   /** A worker that has followed joins may have decided otherwise. What it has cancelled at once, it has never sent. */

@@ -64,7 +64,7 @@ export class Updates {
   }
 
   private async handle(updateId: string, { name, args }: api.Input): Promise<void> {
-    const scope = Object.assign(new Scope(this.run, undefined), { updateId });
+    const scope = Object.assign(new Scope(this.run, undefined), { updateId, knowsCancellation: false });
     let outcome: Init<api.Outcome>;
     this.runningCount++;
     try {

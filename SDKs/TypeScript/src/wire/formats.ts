@@ -86,6 +86,10 @@ export class Format {
   readonly hasExactIntegers = this.number >= 4;
   /** A step that throws `UsageError` pauses at once. Without this, that is its final failure. */
   readonly pausesOnMisuse = this.number >= 4;
+  /** A cancelled context begins nothing. Without this, a cancellation of the run arrives once, and a loser that continues stalls. */
+  readonly skipsAfterCancellation = this.number >= 4;
+  /** Two open waits for one signal stall the run, unless both are shared. */
+  readonly checksOpenWaits = this.number >= 4;
 
   /** A value that would lose a part is refused. */
   readonly refusesLosses = this.isStrict;

@@ -21,6 +21,8 @@ const [WORKING_SHARE, WORKING_RUN_COUNT_MIN] = [0.9, 1_000];
 const LARGE_WEIGHT = 1 / 8;
 // What each tick leaves of the size that the next task is expected to have.
 const DECAY = 7 / 8;
+// In development, a run is replayed for each task up to this number of events, and then after each further quarter.
+const CLOSELY_REPLAYED_EVENT_COUNT_MAX = 600;
 
 /** What the next span of a run begins with. */
 export interface Lineage {
@@ -38,6 +40,8 @@ export interface Entry {
   largeByteCount: number;
   /** Of the last workflow task that it has completed, or 0. */
   startedId: number;
+  /** Of the first workflow task that it has completed. Only a cache that forces replays sets it. */
+  replayedId?: number;
   /** The size of that task's commands, and what is likely to follow them. */
   commandByteCount: number;
   /** When it stops being at work. */
@@ -50,6 +54,12 @@ export interface Entry {
 
 export function entryFor(run: Run): Entry {
   return { run, byteCount: 0, largeByteCount: 0, startedId: 0, commandByteCount: 0, restsAt: 0 };
+}
+
+function isReplayDue(entry: Entry): boolean {
+  if (entry.run.isCopy) return false;
+  entry.replayedId ??= entry.startedId;
+  return entry.startedId <= CLOSELY_REPLAYED_EVENT_COUNT_MAX || 4 * entry.startedId >= 5 * entry.replayedId;
 }
 
 /** The keys of runs with their sizes. The oldest is first. */
@@ -80,6 +90,8 @@ export class Cache {
   /** A run is not among them during its workflow task. */
   readonly entries = new Table<string, Entry>();
   readonly countMax = Math.max(0, this.options.cache ?? CACHED_RUN_COUNT);
+  /** It drops runs after their tasks, so that in development each run behaves as it would after a restart. */
+  forcesReplays = false;
   /** Is called when a workflow task has ended. */
   onRoom?: () => void;
   private readonly budget = this.options.cacheBytes ?? CACHED_BYTE_COUNT;
@@ -107,7 +119,7 @@ export class Cache {
 
   put(key: string, entry: Entry): void {
     this.take(key);
-    if (!this.countMax) return;
+    if (!this.countMax || (this.forcesReplays && isReplayDue(entry))) return;
     const group = this.groupOf(entry.run);
     entry.restsAt = performance.now() + WORK_MILLISECONDS;
     this.entries.set(key, entry);

@@ -60,6 +60,7 @@ export class Worker implements Host {
   readonly steps: Steps;
   readonly runs: Runs;
   isStopping = false;
+  findsMistakes = false;
   private readonly queues = queuesOf(this.app, this.options);
   private readonly grace = milliseconds(this.options.grace ?? "20s");
   private readonly polls: Polls<"PollWorkflowTaskQueue">[] = [];
@@ -137,7 +138,9 @@ export class Worker implements Host {
     this.client.worker = this;
     const names = { queues: this.queues, objects: this.app.classes.keys(), functions: this.app.definitions.keys() };
     if (this.isDeployed) this.presence = new Presence(this, names);
-    if (this.client.limits.findsMistakes || !this.isDeployed) this.unwatch = watchGlobals(this);
+    this.findsMistakes = this.client.limits.findsMistakes || !this.isDeployed;
+    this.runs.cache.forcesReplays = this.findsMistakes && this.options.cache === undefined;
+    if (this.findsMistakes) this.unwatch = watchGlobals(this);
     this.timers = [
       setInterval(() => this.tick(), TICK_MILLISECONDS),
       setInterval(() => this.client.learnLimits(), LIMITS_MILLISECONDS),

@@ -54,6 +54,8 @@ package enum SDKName {
     package static let unfitMarker = "raftoral/unfit"
     /// With `EVENT/NAME`, the signal that discards the unfit signals NAME through that event.
     package static let discardPrefix = "raftoral/discard/"
+    /// With an operation, the marker that says that a cancelled context has not begun it.
+    package static let skippedPrefix = "raftoral/skipped/"
     /// The marker that names the awaited signals.
     package static let waitMarker = "raftoral/wait"
     /// The type of a map's batch, and the name of its signals in both directions.

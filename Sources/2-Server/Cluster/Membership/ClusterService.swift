@@ -250,7 +250,7 @@ extension ClusterService {
             nodeID: node.id, clusterID: node.clusterID, address: node.address.description, version: Version.text,
             members: clusterMembers, groups: groups.filter { $0.id != .spare }.map { status(of: $0) },
             protocolLevel: peers.membership.state.protocolLevel,
-            isDevelopment: node.configuration.isDevelopment || node.configuration.development != nil)
+            isDevelopment: node.configuration.isForDevelopment)
     }
 
     var clusterMembers: [ClusterMember] {

@@ -26,7 +26,7 @@ export const dismiss = (run) => openAction({
  */
 export const dismissSteps = ({ workflowId = "", runId = "" }, namespace) => openAction({
   title: `Dismiss the cancelled steps of ${shortId({ workflowId, runId })}`,
-  text: "Find out first whether they have acted. They are no longer reported, and neither is a failure of this run.",
+  text: "Find out first whether they have acted, or were needed. They are no longer reported, and neither is a failure of this run.",
   verb: "Dismiss",
   namespace,
   fields: [REASON],

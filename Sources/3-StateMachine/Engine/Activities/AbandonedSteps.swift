@@ -4,6 +4,8 @@ import RaftoralMessages
 
 // A step that may have acted waits for an operator's answer. A cancellation or the end of its run takes it away without one, and then
 // nobody knows its outcome. So the run keeps the name of the step, and the verdict reports it until an operator dismisses it.
+// The same list has the operations that a cancelled context of TypeScript has not begun, because each may have been a clean-up.
+// Such an entry is the name of the SDK's marker, which has a reserved prefix.
 //
 // A split and a move keep the names. After continue-as-new they stay with the old run. A reset ends the report.
 extension ActivityPart {
@@ -21,6 +23,11 @@ extension ActivityPart {
         keep(abandonedName: step.attributes.activityType.name)
     }
 
+    func didRecord(marker name: String, _ change: borrowing Change) {
+        guard change.rules.listsSkippedOperations, name.skippedOperation != nil else { return }
+        keep(abandonedName: name)
+    }
+
     /// A running attempt counts if its failure would have waited for an answer.
     private func mayHaveActed(_ step: PendingActivity, _ change: borrowing Change) -> Bool {
         // The lost cluster may have made the attempt, also if no entry has held it yet.
@@ -35,6 +42,14 @@ extension ActivityPart {
     }
 }
 
+extension String {
+    /// For an entry of `reportedSteps`: the operation that a cancelled context has not begun. Nil for the name of an abandoned step.
+    package var skippedOperation: String? {
+        let prefix = SDKName.skippedPrefix.utf8
+        return utf8.starts(with: prefix) ? String(decoding: utf8.dropFirst(prefix.count), as: UTF8.self) : nil
+    }
+}
+
 extension PendingActivity {
     fileprivate var mayHaveActed: Bool {
         isExhausted ? isSingleAttempt || isOutcomeUnknown : awaitsRelease || isStarted && isSingleAttempt
@@ -46,6 +61,10 @@ extension Execution {
     package var doubtAgainstDeletion: String? {
         let remedy = "and a deletion would hide that: find out whether it has, and"
         if let name = state.reportedSteps.first {
+            if let operation = name.skippedOperation {
+                return "workflow '\(request.workflowID)' has skipped \(operation) after a cancellation, and a deletion "
+                    + "would hide that: find out whether it was needed, and run 'raftoral workflow dismiss'"
+            }
             return "the cancelled step '\(name)' of workflow '\(request.workflowID)' may have acted, "
                 + "\(remedy) run 'raftoral workflow dismiss'"
         }

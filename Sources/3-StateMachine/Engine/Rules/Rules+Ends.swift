@@ -8,6 +8,8 @@ extension Rules {
     var stallsAtLimits: Bool { isLevel11 }
     /// A run keeps the names of the steps that may have acted, and have ended without an answer. Before: it forgot them.
     var listsAbandonedSteps: Bool { isLevel11 }
+    /// From level 12 on, it also keeps the operations that a cancelled context has not begun. Before: their markers meant nothing.
+    var listsSkippedOperations: Bool { isLevel12 }
     /// The leader gives final failures a verdict. Before: each one stayed in its failure group.
     package var judgesFailures: Bool { isLevel11 }
     /// The header `raftoral-delay` delays any child. Before: only a call of an object.

@@ -46,6 +46,7 @@ struct WorkerCommands {
                     markerName: marker.markerName, details: marker.details, workflowTaskCompletedEventID: completedID,
                     header: marker.header, failure: marker.failure), change, userMetadata: metadata)
             run.sdk.didRecord(marker: marker.markerName, eventID)
+            run.activities.didRecord(marker: marker.markerName, change)
             if marker.markerName == CallPart.stateName { outcome.objectState = marker.details["state"] ?? [] }
             if change.injectedBugs.contains(.storesStatesAtOnce) {
                 _ = run.call.willComplete(writing: outcome.objectState, change)

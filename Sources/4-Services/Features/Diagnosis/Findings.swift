@@ -14,7 +14,7 @@ struct Finding: Sendable {
         (.keyBlocked, "key is blocked", "keys are blocked"),
         (.quota, "namespace has reached a quota", "namespaces have reached a quota"),
         (.scheduleStopped, "schedule is not starting workflows", "schedules are not starting workflows"),
-        (.stepAbandoned, "cancelled step may have acted", "cancelled steps may have acted"),
+        (.stepAbandoned, "cancelled step is unsettled", "cancelled steps are unsettled"),
         (.callbackLost, "callback was given up", "callbacks were given up"),
         (.terminated, "workflow was terminated at a limit", "workflows were terminated at a limit"),
         (.runsFail, "run has failed recently", "runs have failed recently"),
@@ -166,9 +166,18 @@ extension Finding {
                 "Fix the receiver, and send them again with 'raftoral webhook resend'. Or accept the loss with 'raftoral webhook dismiss'."
         case .abandonedStep:
             problem.reason = .stepAbandoned
+            if let operation = group.cause.skippedOperation {
+                problem.summary = "Runs of \(type) have skipped \(operation), because its context was cancelled."
+                problem.remedy =
+                    "If it is a clean-up, do that by hand, and move it into ctx.cleanUp. If not, call ctx.throwIfCancelled() before it. "
+                    + "Then run 'raftoral workflow dismiss'."
+                break
+            }
             problem.activityType = group.cause
-            let steps = group.cause.isEmpty ? "Steps of \(type) were" : "Step \(group.cause) of \(type) was"
-            problem.summary = "\(steps) cancelled, and may have acted."
+            problem.summary =
+                group.cause.isEmpty
+                ? "Steps of \(type) were cancelled, and may have acted or were skipped."
+                : "Step \(group.cause) of \(type) was cancelled, and may have acted."
             problem.remedy =
                 "Find out for each run whether it has, and whether a compensation has undone it. Settle it, and run 'raftoral workflow dismiss'."
         case .nearLimit:

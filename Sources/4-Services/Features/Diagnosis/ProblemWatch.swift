@@ -144,7 +144,7 @@ extension WorkflowProblem {
         case .keyBlocked: return ("keys of objects are blocked", "keys of objects are no longer blocked")
         case .scheduleStopped: return ("a schedule starts nothing", "a schedule is no problem any more")
         case .callbackLost: return ("callbacks were given up", "callbacks that were given up are no problem any more")
-        case .stepAbandoned: return ("cancelled steps may have acted", "cancelled steps are no problem any more")
+        case .stepAbandoned: return ("cancelled steps are unsettled", "cancelled steps are no problem any more")
         case .quota: return ("a namespace has reached a quota", "a namespace is below its quota again")
         case .import: return ("an import is unfinished", "an import has ended")
         case .overridden: return ("an override differs from the code", "an override no longer differs from the code")

@@ -23,7 +23,6 @@ struct QuotaCalls {
     /// Workers ask again and again, so this node's own state will do.
     func getWorkerLimits(_ call: any ServiceCall, _ request: GetWorkerLimitsRequest) {
         let limits = workflows.engine.namespaces.limits(of: request.namespaceName)
-        let configuration = workflows.node.configuration
         call.respond(
             GetWorkerLimitsResponse(
                 historyEvents: limits.eventCount, historyBytes: limits.historyByteCount,
@@ -31,7 +30,7 @@ struct QuotaCalls {
                 hasObjects: workflows.engine.namespaces[request.namespaceName]?.hasObjects == true,
                 compensatesTimeouts: workflows.engine.rules.compensatesTimeouts,
                 delaysChildren: workflows.engine.rules.delaysChildren,
-                findsMistakes: configuration.isDevelopment || configuration.development != nil,
+                findsMistakes: workflows.node.configuration.isForDevelopment,
                 pacesStalls: workflows.engine.rules.pacesStalls,
                 takesWorkerWaits: workflows.engine.rules.takesWorkerWaits))
     }

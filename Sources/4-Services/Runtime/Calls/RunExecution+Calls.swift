@@ -30,6 +30,15 @@ extension RunExecution {
         calls.gate?.didEndCall(at: position)
     }
 
+    func willRun(_ owner: Branches.Owner, isForeign: Bool) {
+        watch.reset()
+        if branches.willRun(owner, isForeign: isForeign) {
+            calls.gate?.didAdvance()
+            if branches.current?.hasRunSinceStop == false { runtime.didReturnFromActor(self) }
+        }
+        if state == .stopped { branches.current?.hasRunSinceStop = true }
+    }
+
     func requireRoom(for claim: Claim, _ kind: HistoryEventKind) throws {
         let countMax = run.allowance(limits.checkpointCountPerRunMax)
         if Int(claim.position) >= countMax {

@@ -244,12 +244,16 @@ extension Execution {
         return description
     }
 
-    /// With the names of its cancelled steps that may have acted.
+    /// With the names of its cancelled steps that may have acted, and of the operations that it has skipped.
     private var describedAttributes: [String: Payload] {
         var all = searchAttributes
-        guard !state.reportedSteps.isEmpty else { return all }
-        let names = Temporal.Payload(text: state.reportedSteps.joined(separator: ", "), type: "Text")
-        all["RaftoralAbandonedSteps"] = Payload(data: names.data)
+        let lists = [
+            ("RaftoralAbandonedSteps", state.reportedSteps.filter { $0.skippedOperation == nil }),
+            ("RaftoralSkippedOperations", state.reportedSteps.compactMap(\.skippedOperation)),
+        ]
+        for (key, names) in lists where !names.isEmpty {
+            all[key] = Payload(data: Temporal.Payload(text: names.joined(separator: ", "), type: "Text").data)
+        }
         return all
     }
 

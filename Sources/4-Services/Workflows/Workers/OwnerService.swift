@@ -103,7 +103,8 @@ struct OwnerService {
         call.respond(
             OpenSessionResponse(
                 ownerNodeID: session.id, stream: stream, nextShard: namespace.range.next ?? 0,
-                leaseMilliseconds: session.worker.leaseMilliseconds, limits: MirroredLimits(engine.limits)))
+                leaseMilliseconds: session.worker.leaseMilliseconds, limits: MirroredLimits(engine.limits),
+                findsMistakes: workflows.node.configuration.isForDevelopment))
     }
 
     private func failAsLapsed(_ call: any ServiceCall) {

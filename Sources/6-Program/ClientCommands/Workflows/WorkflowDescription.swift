@@ -12,6 +12,7 @@ extension WorkflowCommands {
             name: "describe", summary: "Show a workflow, its steps, and why it waits or has failed.")
 
         private static let abandonedAttribute = "RaftoralAbandonedSteps"
+        private static let skippedAttribute = "RaftoralSkippedOperations"
         /// The entries of a timeline that `workflow describe` shows: the open ones, and the last ones.
         private static let describedEntryCountMax: UInt32 = 50
 
@@ -90,6 +91,10 @@ extension WorkflowCommands {
                 Console.show("cancelled, and may have acted: step \(readableText(names))")
                 Console.show("  → Find out whether it has, settle it, and run: \(target.command("dismiss"))")
             }
+            if let names = answer.searchAttributes[Self.skippedAttribute] {
+                Console.show("skipped after a cancellation: \(readableText(names))")
+                Console.show("  → If that was a clean-up, do it by hand. Then run: \(target.command("dismiss"))")
+            }
             if let trace = answer.trace { Console.show("trace \(trace.traceID), started by span \(trace.parentID)") }
         }
 
@@ -130,7 +135,7 @@ extension WorkflowCommands {
 
         private func showValues(_ answer: DescribeWorkflowResponse, isFunction: Bool) {
             let attributes = answer.searchAttributes.filter {
-                isCustomAttribute($0.key) && $0.key != Self.abandonedAttribute
+                isCustomAttribute($0.key) && $0.key != Self.abandonedAttribute && $0.key != Self.skippedAttribute
             }
             for (label, values) in [("memo", answer.memo), ("search attributes", attributes)] where !values.isEmpty {
                 let entries = values.map { "\($0.key)=\(readableText($0.value))" }

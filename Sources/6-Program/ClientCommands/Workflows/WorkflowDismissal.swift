@@ -7,7 +7,7 @@ extension WorkflowCommands {
             name: "dismiss", summary: "Take a failed workflow off the list of failures.",
             details: """
                 Use it for a run that has failed on purpose, or that you have settled by hand. Its history stays. To repair, \
-                reset or copy it then needs --allow-repeats. It also takes the run's cancelled steps that may have acted off the status.
+                reset or copy it then needs --allow-repeats. It also takes the run's cancelled and skipped steps off the status.
                 """)
 
         @Include var options: ClientOptions

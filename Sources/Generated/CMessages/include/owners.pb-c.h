@@ -137,10 +137,14 @@ struct  Raftoral__OpenSessionResponse
    * a change ends all streams
    */
   Raftoral__MirroredLimits *limits;
+  /*
+   * the node is for development, so the worker replays its runs after each step
+   */
+  protobuf_c_boolean finds_mistakes;
 };
 #define RAFTORAL__OPEN_SESSION_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__open_session_response__descriptor) \
-    , 0, 0, 0, 0, NULL }
+    , 0, 0, 0, 0, NULL, 0 }
 
 
 struct  Raftoral__ExchangeRunsRequest

@@ -25,6 +25,8 @@ class Ending:
     open_children: tuple = ()
     # The calls that the case's object has completed.
     booked: tuple = ()
+    # The operations that the cluster reports as skipped after a cancellation.
+    skipped: str = ""
 
 
 class Evidence:

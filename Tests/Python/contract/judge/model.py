@@ -199,7 +199,7 @@ class Model:
             elif evidence.values[label] != "none":
                 self.reject(course, "signals_arrive_in_order", f"{label} got {evidence.values[label]}, not {expected}", True)
         if node["op"] == "poll":
-            if not self.is_swift:
+            if not self.is_swift and "form" not in node:
                 yield course, "stalled"
         elif "ms" in node and self.sees(course, label, "none"):
             if (sent := evidence.first("opened", gate=name)) is not None and sent < course.floor:

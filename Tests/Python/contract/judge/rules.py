@@ -134,6 +134,15 @@ def abandoned_wait_takes_no_signal(evidence):
 
 
 @invariant
+def right_code_is_not_reported(evidence):
+    """An operation is reported as skipped only if its context had got `Cancelled` before: by a `catch`, or beside a call."""
+    joined = (one for node in evidence.nodes.values() if node["op"] == "all" for one in programs.walk([node]))
+    may_continue = any(node.get("swallows") for node in evidence.nodes.values()) or any(one["op"] == "call" for one in joined)
+    if evidence.ending.skipped and not (may_continue and evidence.is_cancelled):
+        yield f"the cluster reports that the run has skipped {evidence.ending.skipped}"
+
+
+@invariant
 def misuse_pauses(evidence):
     """A step that misuses the SDK pauses at once. It is no outcome that the code could see."""
     for label, ends in evidence.ends.items():

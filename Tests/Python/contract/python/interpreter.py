@@ -148,8 +148,14 @@ class Scope:
         self.seen[label] = await self.ctx.receive(node["label"], str, **limit)
 
     async def on_poll(self, node, label):
+        if node.get("form") == "shared":
+            first, second = await asyncio.gather(*(self.ctx.receive(node["label"], str, shared=True) for _ in range(2)))
+            self.seen[label] = first if second == "2" else f"{first} and {second}"
+            return
         wait = asyncio.ensure_future(self.ctx.receive(node["label"], str))
         await asyncio.wait([wait], timeout=node["ms"] / 1000)
+        if node.get("form") == "cancelled":
+            wait.cancel()
         self.seen[label] = wait.result() if wait.done() else await self.ctx.receive(node["label"], str)
 
     async def on_fail(self, node, label):

@@ -92,6 +92,15 @@ const OPERATIONS = {
     seen[label] = await ctx.receive(node.label, node.ms ? { timeout: node.ms, default: "none" } : {});
   },
   async poll({ ctx, seen }, node, label) {
+    if (node.form === "shared") {
+      const [first, second] = await Promise.all([1, 2].map(() => ctx.receive(node.label, { shared: true })));
+      seen[label] = second === "2" ? first : `${first} and ${second}`;
+      return;
+    }
+    if (node.form === "cancelled") {
+      seen[label] = (await ctx.race([ctx.receive(node.label), ctx.sleep(node.ms)])) ?? (await ctx.receive(node.label));
+      return;
+    }
     let value;
     const wait = ctx.receive(node.label).then((received) => {
       value = received;

@@ -26,7 +26,7 @@ struct Notify: Workflow {
 }
 
 struct DailyReports: Workflow {
-    static let schedule = WorkflowSchedule.cron("0 9 * * *", timeZone: "Europe/Berlin")
+    static let schedule = WorkflowSchedule.cron("0 9 * * *", timeZone: "Europe/Berlin", overlap: .wait)
 
     func run(_: Void, _ context: Context<Self>) async throws {
         let jobs = try await context.step("list") { [Job(customer: "ada", shelf: "books")] }

@@ -30,7 +30,7 @@ async function act(fn, { action, id, options, after, sizes, arguments: args = []
 
 function declare(app, { id, name, queue, method, remote, schedule }) {
   if (remote) return method ? app.remoteObject("Wallet", { queue }).remoteMethod(method).of(id) : app.remote(name, { queue });
-  if (!method) return app.function(name, async () => {}, { schedule });
+  if (!method) return app.function(name, async () => {}, schedule && { schedule, overlap: "wait" });
   const wallets = app.object("Wallet", () => []);
   return wallets.method(method, async () => {}).of(id);
 }

@@ -435,6 +435,7 @@ app.function("laden", async (ctx, load, name) => {
   return load.length;
 });
 
-if (OPTIONS.every) app.function("regular", (ctx) => ctx.step("note", note("regular")), { schedule: OPTIONS.every });
+if (OPTIONS.every)
+  app.function("regular", (ctx) => ctx.step("note", note("regular")), { schedule: OPTIONS.every, overlap: "wait" });
 
 app.function("drives", (ctx, queue) => ctx.step("drive", () => require("./client").drive(app, queue), { attempts: 1 }));

@@ -237,8 +237,8 @@ test("a worker serves clients until SIGTERM", async (t) => {
   t.after(() => process.emit("SIGTERM") && worker);
   await clientMain();
   await checkLimit(t, placeOrder);
-  command("schedule trigger shop/report");
-  await until(() => journal.includes("mailed the daily report"));
+  command("schedule backfill shop/bill --from 2024-02-28T00:00:00Z --to 2024-03-01T00:00:00Z");
+  await until(() => [28, 29].every((day) => journal.includes(`mailed the invoice for 2024-02-${day}`)));
   ok(lines.includes("charging ada") && lines.includes("order-7: charge, attempt 1"));
   match(command("workflow list --query", "Customer = 'ada'"), /order-7/);
   match(command("workflow history order-7 --events"), /binary\/deflated/);

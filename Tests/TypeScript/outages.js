@@ -79,7 +79,7 @@ app.function("crowded", async (ctx, timeout) => {
 
 app.function("waits", (ctx, queue) => step(ctx, OPTIONS.changed ? "renamed" : "charge", { attempts: 1, queue }));
 
-if (OPTIONS.every) app.function("regular", async () => {}, { schedule: OPTIONS.every });
+if (OPTIONS.every) app.function("regular", async () => {}, { schedule: OPTIONS.every, overlap: "wait" });
 
 async function serve({ address, cache, queues, slots, grace = 20 }) {
   const connection = await app.serve(address, { cache, queues, slots, grace: 1000 * grace });

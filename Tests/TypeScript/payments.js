@@ -24,7 +24,7 @@ app.function("pays", (ctx, { attempts = 1, timeout = 600, choice = "fail", emits
   return ctx.step("pay", pay, { attempts, timeout: 1000 * timeout, onMaxAttempts: choice });
 });
 
-app.function("regular", async () => {}, { schedule: OPTIONS.every });
+app.function("regular", async () => {}, { schedule: OPTIONS.every, overlap: "wait" });
 
 const { address, namespace, timeout = 60 } = OPTIONS;
 app.serve(address, { namespace, timeout: 1000 * timeout }).then(() => console.log("serving"));

@@ -19,7 +19,7 @@ const work = (what) => async (attempt) => {
 const convert = app.function(
   "convert",
   async (ctx, tenant, later) => (later ? ctx.continueAsNew(later) : ctx.step("work", work(tenant))),
-  { key, limit: OPTIONS.limit ?? 3, limitPerKey: 2 },
+  { key, limit: OPTIONS.limit ?? 3, limitPerKey: 2, overlap: "wait" },
 );
 
 app.function("fan_out", async (ctx, tenants, isMap) => {
@@ -41,6 +41,7 @@ app.function("sweep", async (ctx) => ctx.step("work", work(ctx.id)), {
   key: () => "house",
   limitPerKey: 1,
   schedule: OPTIONS.schedule ? "1s" : undefined,
+  overlap: "wait",
 });
 
 async function main() {

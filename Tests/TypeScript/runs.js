@@ -22,26 +22,35 @@ const salting = {
 const objects = new Map();
 const store = { put: async (name, data) => objects.set(name, data), get: async (name) => objects.get(name) };
 
-const obey = app.function("obey", async (ctx, progress) => {
-  if (progress !== undefined) ctx.setProgress(progress);
-  const order = await ctx.receive("go");
-  if (order === "continue") return ctx.continueAsNew();
-  if (order === "fail") throw new Failed("no");
-  if (order === "bug") throw new TypeError("a bug");
-  if (order === "child") await ctx.child(pay.options({ attributes: { Parent: ctx.id } }), 2);
-});
+const obey = app.function(
+  "obey",
+  async (ctx, progress) => {
+    if (progress !== undefined) ctx.setProgress(progress);
+    const order = await ctx.receive("go");
+    if (order === "continue") return ctx.continueAsNew();
+    if (order === "fail") throw new Failed("no");
+    if (order === "bug") throw new TypeError("a bug");
+    if (order === "child") await ctx.child(pay.options({ attributes: { Parent: ctx.id } }), 2);
+  },
+  { overlap: "wait" },
+);
 
-const pay = app.function("pay", async (ctx, attempts) => {
-  await ctx.step("reserve", () => {});
-  const charge = () => Promise.reject(Object.assign(new Error("the bank is down"), { name: "ConnectionError" }));
-  return (await ctx.step("charge", charge, { attempts, backoff: 1 })).code;
-});
+const pay = app.function(
+  "pay",
+  async (ctx, attempts) => {
+    await ctx.step("reserve", () => {});
+    const charge = () => Promise.reject(Object.assign(new Error("the bank is down"), { name: "ConnectionError" }));
+    return (await ctx.step("charge", charge, { attempts, backoff: 1 })).code;
+  },
+  { overlap: "wait" },
+);
 
 const functions = { obey, pay, foreign: app.remote("obey", { queue: `${given.queue}-other` }) };
 if (!given.portable) {
   functions.limited = app.function(`${given.queue}-limited`, async (ctx) => ctx.receive("go"), {
     key: (key) => key,
     limitPerKey: 1,
+    overlap: "wait",
   });
 }
 

@@ -23,7 +23,7 @@ METHODS = {
         PollWorkflowTaskQueue RespondWorkflowTaskCompleted RespondWorkflowTaskFailed RespondQueryTaskCompleted
         PollActivityTaskQueue RecordActivityTaskHeartbeat RespondActivityTaskCompleted RespondActivityTaskFailed
         RespondActivityTaskCanceled RegisterNamespace ListWorkflowExecutions CountWorkflowExecutions PatchSchedule
-        DeleteSchedule DescribeTaskQueue UpdateTaskQueueConfig RecordWorkerHeartbeat GetWorkflowExecutionHistoryReverse""",
+        DeleteSchedule ListSchedules DescribeTaskQueue UpdateTaskQueueConfig RecordWorkerHeartbeat GetWorkflowExecutionHistoryReverse""",
     "operatorservice": "DeleteNamespace",
     "testservice": "LockTimeSkipping UnlockTimeSkipping Sleep",
 }

@@ -31,7 +31,7 @@ async def buy(ctx: raftoral.Context, order: Order) -> None:
     ctx.set_progress("shipped")
 
 
-@app.function
+@app.function(overlap="once")
 async def statement(ctx: raftoral.Context, customer: str) -> None:
     await ctx.step(write_statement, customer)
 

@@ -25,9 +25,11 @@ async def place_order(order_id: str, customer: str, cents: int) -> raftoral.Hand
     return await buy.options(id=order_id, fairness_key=customer).start(customer, cents)
 
 
-@app.function(name="report", schedule="0 9 * * *")
-async def daily_report(ctx: raftoral.Context) -> None:
-    await ctx.step(send_mail, "the daily report")
+@app.function(schedule="0 9 * * *", overlap="wait")
+async def bill(ctx: raftoral.Context) -> None:
+    # After an outage, several runs come on one day. Only a run that you start by hand has no scheduled time.
+    due = ctx.scheduled_time or await ctx.now()
+    await ctx.step(send_mail, f"the invoice for {due.date()}")
 
 
 async def log_attempt(attempt: raftoral.Attempt, call_next: Callable[[], Awaitable[object]]) -> object:

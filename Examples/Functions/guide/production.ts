@@ -3,7 +3,7 @@
 import { strict as assert } from "node:assert";
 import { once } from "node:events";
 import { deflateSync, inflateSync } from "node:zlib";
-import { App, type Codec, type Handle, type Middleware } from "raftoral";
+import { App, type Codec, type Context, type Handle, type Middleware } from "raftoral";
 import { bank, sendMail } from "./services";
 
 export const app = new App("shop");
@@ -18,7 +18,13 @@ export async function placeOrder(orderId: string, customer: string, cents: numbe
   return await buy.options({ id: orderId, fairnessKey: customer }).start(customer, cents);
 }
 
-app.function("report", (ctx) => ctx.step("mail", () => sendMail("the daily report")), { schedule: "0 9 * * *" });
+async function bill(ctx: Context): Promise<void> {
+  // After an outage, several runs come on one day. Only a run that you start by hand has no scheduled time.
+  const due = ctx.scheduledTime ?? (await ctx.now());
+  await ctx.step("mail", () => sendMail(`the invoice for ${due.toISOString().slice(0, 10)}`));
+}
+
+app.function("bill", bill, { schedule: "0 9 * * *", overlap: "wait" });
 
 const logAttempt: Middleware = async (attempt, next) => {
   console.info(`${attempt.workflowId}: ${attempt.name}, attempt ${attempt.number}`);

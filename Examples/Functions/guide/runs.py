@@ -7,7 +7,7 @@ from .services import send_mail
 app = raftoral.App("reports")
 
 
-@app.function
+@app.function(overlap="once")
 async def report(ctx: raftoral.Context, readers: list[str]) -> None:
     for done, reader in enumerate(readers, 1):
         await ctx.options(attempts=2).step(send_mail, f"a report for {reader}")

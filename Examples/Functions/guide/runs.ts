@@ -1,16 +1,18 @@
 // The examples of docs/functions/runs.md.
 
-import { App } from "raftoral";
+import { App, type Context } from "raftoral";
 import { sendMail } from "./services";
 
 export const app = new App("reports");
 
-export const report = app.function("report", async (ctx, readers: string[]) => {
+async function sendReports(ctx: Context, readers: string[]): Promise<void> {
   for (const [index, reader] of readers.entries()) {
     await ctx.step("mail", () => sendMail(`a report for ${reader}`), { attempts: 2 });
     ctx.setProgress({ done: index + 1 });
   }
-});
+}
+
+export const report = app.function("report", sendReports, { overlap: "once" });
 
 export async function sentCount(id: string): Promise<number> {
   return (await report.handle(id).progress<{ done: number }>())?.done ?? 0;

@@ -18,7 +18,7 @@ from ._client.handle import Handle
 from ._client.limits import Limits
 from ._client.lists import Page, RunInfo, Selection, Status
 from ._client.objects import ObjectClass
-from ._client.schedules import ScheduleHandle, set_schedule
+from ._client.schedules import Overlap, ScheduleHandle, checked_overlap, set_schedule
 from ._client.starts import pack_input, start
 from ._errors import UsageError, stalling_as
 from ._replay.context import Context
@@ -96,7 +96,8 @@ class Function(Startable[P, R_co]):
     async def schedule(self, id: str, when: str | timedelta, /, *args: P.args, **kwargs: P.kwargs) -> ScheduleHandle:
         """Starts runs with these arguments by a cron expression or at an interval: `report.schedule("ada", "0 9 * * *", "ada")`.
 
-        It replaces a schedule with this id, but keeps its pause. Raises `UsageError` if that belongs to another function.
+        It replaces a schedule with this id, but keeps its pause. Raises `UsageError` if that belongs to another function, or if this
+        function has no `overlap`.
         """
         return await set_schedule(self._app._connected(), self, id, when, pack_input(self, args, kwargs))
 
@@ -154,15 +155,16 @@ class App:
     @overload
     def function(
         self, /, *, name: str | None = None, schedule: str | timedelta | None = None, key: KeyFunction | None = None,
-        limit: int | None = None, limit_per_key: int | None = None, overlap: Literal["wait", "skip"] = "wait",
+        limit: int | None = None, limit_per_key: int | None = None, overlap: Overlap | None = None,
     ) -> _Decorator: ...  # fmt: skip
     def function(
         self, body: Any = None, /, *, name: str | None = None, schedule: str | timedelta | None = None,
-        key: KeyFunction | None = None, limit: int | None = None, limit_per_key: int | None = None, overlap: str = "wait",
+        key: KeyFunction | None = None, limit: int | None = None, limit_per_key: int | None = None, overlap: str | None = None,
     ) -> Any:  # fmt: skip
         """Makes an `async def` durable. `schedule` is a cron expression or an interval, for a function without arguments.
 
-        A scheduled time waits while the previous run is open. With `overlap="skip"` it is left out, which suits a poller.
+        A function with any schedule needs `overlap`, for the times of an outage and those while its previous run is open: with "wait"
+        each gets its run, with "once" the latest one does, and with "skip" none.
         At most `limit` runs execute at a time across all workers, and `limit_per_key` for each key. The others wait in the cluster.
         `key` gets the arguments of a start: `@app.function(key=lambda job: job.tenant, limit=50, limit_per_key=2)`.
         """
@@ -180,9 +182,8 @@ class App:
             check_key(function, key)
         elif limit_per_key is not None:
             raise UsageError(f"{name} has limit_per_key, so it needs a key, such as key=lambda job: job.tenant")
-        if overlap not in ("wait", "skip"):
-            raise UsageError(f"the option overlap of {name} is {overlap!r}: give 'wait' or 'skip'")
-        function._key, function._skips_overlap = key, overlap == "skip"
+        function._key = key
+        function._overlap = checked_overlap(name, overlap)
         if schedule is not None:
             function._parameters.signature.bind()
         if limit or limit_per_key:
@@ -195,14 +196,18 @@ class App:
         return function
 
     @overload
-    def remote(self, name: str, *, queue: str, type: type[R], key: KeyFunction | None = None) -> Function[..., R]: ...
+    def remote(self, name: str, *, queue: str, type: type[R], key: KeyFunction | None = None, overlap: Overlap | None = None) -> Function[..., R]: ...
     @overload
-    def remote(self, name: str, *, queue: str, type: Any = Any, key: KeyFunction | None = None) -> Function[..., Any]: ...
-    def remote(self, name: str, *, queue: str, type: Any = Any, key: KeyFunction | None = None) -> Function[..., Any]:
-        """Declares a function or a Temporal workflow that another app runs. `type` is its result type, and `key` its key."""
+    def remote(self, name: str, *, queue: str, type: Any = Any, key: KeyFunction | None = None, overlap: Overlap | None = None) -> Function[..., Any]: ...
+    def remote(self, name: str, *, queue: str, type: Any = Any, key: KeyFunction | None = None, overlap: Overlap | None = None) -> Function[..., Any]:
+        """Declares a function or a Temporal workflow that another app runs. `type` is its result type, and `key` its key.
+
+        `overlap` is that of the schedules that this process creates for it.
+        """
         function: Function[..., Any] = Function(self, name, lambda _, *arguments: None, queue)
         function._is_remote = True
         function._remote_hint = type
+        function._overlap = checked_overlap(name, overlap)
         if key is not None:
             check_key(function, key)
         function._key = key
@@ -313,10 +318,10 @@ class App:
         asyncio.run(main())
 
     def check(self, address: Address = None, **options: Unpack[ServeOptions]) -> NoReturn:
-        """Replays the open runs and reads the objects' states with this code, prints what would stall, and exits. It changes nothing.
+        """Tries this code on the open runs, the objects' states and the schedules, prints what would stall, and exits. It changes nothing.
 
         It takes the options of `run`. The exit code is 0 if nothing would stall, 3 if something would, 4 if runs would stall only
-        once a name repeats, and 1 if it could not check everything.
+        once a name repeats, and 1 if it could not check everything. Changed waits and missing classes are only listed.
         """
         check_names(options, ServeOptions)
 

@@ -5,6 +5,7 @@ import { type Body, Definition } from "./client/definition";
 import { disposable } from "./client/disposable";
 import { Limits } from "./client/limits";
 import { ClassDefinition } from "./client/objects";
+import { checkOverlap } from "./client/schedules";
 import { stallingAs, UsageError } from "./errors";
 import type { ConnectOptions, Duration, Schema, ServeOptions } from "./options";
 import { isIsolated } from "./replay/isolation";
@@ -28,8 +29,11 @@ interface FlowOptions<A extends unknown[]> {
   /** How many runs execute at a time, across all workers. The others wait in the cluster. */
   limit?: number;
   limitPerKey?: number;
-  /** A scheduled time waits while the previous run is open. With "skip" it is left out, which suits a poller. */
-  overlap?: "wait" | "skip";
+  /**
+   * A function with any schedule needs it, for the times of an outage and those while its previous run is open: with "wait" each
+   * gets its run, with "once" the latest one does, and with "skip" none.
+   */
+  overlap?: "wait" | "once" | "skip";
 }
 
 /** @internal What an app needs to know of the test that serves it. */
@@ -131,9 +135,8 @@ export class App {
     checkNames(options, ["schema", "schedule", "overlap", "key", "limit", "limitPerKey"]);
     if (!name || typeof body !== "function") throw new UsageError('write app.function("name", async (ctx, input) => …)');
     this.checkUnused(name);
-    const { key, limit, limitPerKey, overlap = "wait" } = options;
-    if (!["wait", "skip"].includes(overlap))
-      throw new UsageError(`the overlap of ${name} is '${overlap}': give "wait" or "skip"`);
+    const { key, limit, limitPerKey } = options;
+    checkOverlap(name, options.overlap);
     if ((key ?? limitPerKey) !== undefined && typeof key !== "function") {
       throw new UsageError(`${name} needs a function as its key, such as key: (job) => job.tenant`);
     }
@@ -165,12 +168,14 @@ export class App {
     this.serializers.push({ type, ...options });
   }
 
-  /** Declares a function or a Temporal workflow that another app runs. */
+  /** Declares a function or a Temporal workflow that another app runs. `overlap` is for the schedules that this process creates. */
   remote<A extends unknown[] = unknown[], R = unknown>(
     name: string,
-    options: { queue: string; key?: (...args: A) => string | number | bigint },
+    options: { queue: string; key?: (...args: A) => string | number | bigint; overlap?: "wait" | "once" | "skip" },
   ): DurableFunction<A, R> {
-    return new Definition(this, name, options.queue, undefined, { key: options.key }) as DurableFunction<A, R>;
+    const { queue, key, overlap } = options;
+    checkOverlap(name, overlap);
+    return new Definition(this, name, queue, undefined, { key, overlap }) as DurableFunction<A, R>;
   }
 
   /**
@@ -258,10 +263,10 @@ export class App {
   }
 
   /**
-   * Replays the open runs and reads the objects' states with this code, and prints what would stall. It changes nothing.
+   * Tries this code on the open runs, the objects' states and the schedules, and prints what would stall. It changes nothing.
    *
    * It takes the options of `serve`. It returns the exit code, and sets `process.exitCode` to it: 0 if nothing would stall,
-   * 3 if something would, and 1 if it could not check everything.
+   * 3 if something would, and 1 if it could not check everything. Changed waits and missing classes are only listed.
    */
   async check(address?: string | readonly string[], options: ServeOptions = {}): Promise<number> {
     checkNames(options, SERVE_OPTIONS);

@@ -108,6 +108,8 @@ export interface Attempt {
   readonly number: number;
   readonly name: string;
   readonly workflowId: string;
+  /** The time for which a schedule has started the run, if one has. */
+  readonly scheduledTime: Date | undefined;
   /** Aborts after a cancellation, a timeout, a lost lease, or the grace period of a shutdown. */
   readonly signal: AbortSignal;
   /** Adds a value to the run's stream, without waiting. */

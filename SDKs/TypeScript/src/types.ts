@@ -38,6 +38,8 @@ export type Winner<T> = Awaited<T extends (ctx: Context) => infer Result ? Resul
 export interface Context {
   /** The id under which the run was started. */
   readonly id: string;
+  /** The time for which a schedule has started the run, however late it runs. It stays through `continueAsNew`. A child has none. */
+  readonly scheduledTime: Date | undefined;
   /** A logger that is silent during replay. */
   readonly logger: Logger;
   /** Whether the code repeats what it has done before. Use it only to silence logs and metrics, and never to choose a step. */

@@ -153,6 +153,9 @@ public final class WorkflowRun {
     public package(set) var byteCount: Int
     /// The run's id in Temporal's API. Empty for a run that has no history of events yet.
     package var uuid = ""
+    /// The time for which a schedule has started it. 0: none has. It follows from a search attribute, so resets, continue-as-new,
+    /// exports and moves keep it.
+    package var scheduledMilliseconds: Int64 = 0
     /// False for a run that began below protocol level 8.
     package var hasUniqueKeys = false
     /// False for a run that began below protocol level 10, whose calls and keys follow positions.

@@ -137,6 +137,7 @@ extension WorkflowRun {
             Command.Start(workflowID: workflowID, type: type, version: version, input: input, trace: trace),
             ApplyContext(group: id.group, index: id.index, timeMilliseconds: startedMilliseconds))
         copy.uuid = uuid
+        copy.scheduledMilliseconds = scheduledMilliseconds
         copy.hasUniqueKeys = hasUniqueKeys
         copy.namesCalls = namesCalls
         copy.followsContract = followsContract

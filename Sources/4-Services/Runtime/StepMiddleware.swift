@@ -1,4 +1,6 @@
+import FoundationEssentials
 import RaftoralBase
+import RaftoralModel
 
 /// One attempt of a step, as middleware and the replacements of a test see it.
 public struct Attempt: Sendable {
@@ -10,6 +12,14 @@ public struct Attempt: Sendable {
     public let number: UInt32
     public let workflowID: String
     public let workflowType: String
+    /// The time for which a schedule has started the run. Nil: no schedule has started it.
+    public let scheduledTime: Date?
+}
+
+extension WorkflowRun {
+    var scheduledTime: Date? {
+        scheduledMilliseconds == 0 ? nil : Date(timeIntervalSince1970: Double(scheduledMilliseconds) / 1_000)
+    }
 }
 
 /// Wraps each attempt of each step and compensation, for logs, metrics or error reports.
@@ -39,8 +49,10 @@ extension RunExecution {
     func wrapped(_ body: @escaping StepBody, of name: String) -> StepBody {
         let (middleware, replacement) = runtime.wrappers(ofStep: name)
         guard !middleware.isEmpty || replacement != nil else { return body }
-        return { [id = run.workflowID, type = run.type] token in
-            let attempt = Attempt(name: name, key: token.key, number: token.attempt, workflowID: id, workflowType: type)
+        return { [id = run.workflowID, type = run.type, time = run.scheduledTime] token in
+            let attempt = Attempt(
+                name: name, key: token.key, number: token.attempt, workflowID: id, workflowType: type,
+                scheduledTime: time)
             return try await middleware[...].wrap(attempt) {
                 if let replacement {
                     return .success(try await replacement(attempt).map { try JSON.encode($0) } ?? .null)

@@ -51,7 +51,8 @@ public protocol Workflow: Sendable, _IntegerVersion {
     /// What limits and rates tell its runs apart by: `static let runKey = WorkflowKey<Job> { $0.customer }`. Without it, a child
     /// has the key of its parent.
     static var runKey: WorkflowKey<Input> { get }
-    /// When the cluster starts it: `static let schedule = WorkflowSchedule.cron("0 9 * * *")`. It must have no input.
+    /// When the cluster starts it: `static let schedule = WorkflowSchedule.cron("0 9 * * *", overlap: .wait)`.
+    /// It must have no input.
     static var schedule: WorkflowSchedule { get }
     /// The queues that its steps name.
     static var stepQueues: [StepQueue] { get }

@@ -20,6 +20,9 @@ public class WorkflowContext: @unchecked Sendable {
     public let workflowID: String
     public let workflowType: String
     public let version: UInt32
+    /// The time for which a schedule has started the run, however late it runs. It stays through continue-as-new. Nil: no schedule
+    /// has started it.
+    public let scheduledTime: Date?
     /// Of the call that started the run; `TraceContext.current` in its tasks.
     public let trace: TraceContext?
 
@@ -37,6 +40,7 @@ public class WorkflowContext: @unchecked Sendable {
         workflowID = execution.run.workflowID
         workflowType = execution.run.type
         version = execution.run.version
+        scheduledTime = execution.run.scheduledTime
         trace = execution.run.trace
         run = execution.executor
         hasStrictRules = execution.calls.hasStrictRules
@@ -51,6 +55,7 @@ public class WorkflowContext: @unchecked Sendable {
         workflowID = other.workflowID
         workflowType = other.workflowType
         version = other.version
+        scheduledTime = other.scheduledTime
         trace = other.trace
         run = other.run
         values = other.values

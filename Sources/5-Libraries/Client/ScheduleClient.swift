@@ -12,7 +12,7 @@ extension WorkflowClient {
     /// The schedules of this client's namespace.
     ///
     /// ```swift
-    /// try await cluster.schedules.create("weekly", Report.self, "sales", at: .cron("0 6 * * MON", timeZone: "Europe/Berlin"))
+    /// try await cluster.schedules.create("weekly", Report.self, "sales", at: .cron("0 6 * * MON"), overlap: .once)
     /// ```
     public var schedules: ScheduleClient { ScheduleClient(client: self) }
 }
@@ -24,12 +24,14 @@ public struct ScheduleClient: Sendable {
     private var namespace: String { client.namespaceName }
 
     /// Fails with `ALREADY_EXISTS` if the id has a schedule. Each action starts the newest version of the workflow.
-    /// - Parameter start: the options of each run, without `delay`, `idReuse` and `terminatesRunning`.
+    /// - Parameters:
+    ///   - overlap: what becomes of missed times.
+    ///   - start: the options of each run, without `delay`, `idReuse` and `terminatesRunning`.
     public func create<W: Workflow>(
-        _ id: String, _ workflow: W.Type, _ input: W.Input, at spec: ScheduleSpec, options: ScheduleOptions = .init(),
-        start: StartOptions = .init()
+        _ id: String, _ workflow: W.Type, _ input: W.Input, at spec: ScheduleSpec, overlap: ScheduleOverlap,
+        options: ScheduleOptions = .init(), start: StartOptions = .init()
     ) async throws(WorkflowCallError) {
-        let schedule = try await schedule(id, workflow, input, spec, options, start)
+        let schedule = try await schedule(id, workflow, input, spec, overlap, options, start)
         _ = try await call(
             Temporal.CreateScheduleRequest(
                 namespace: namespace, scheduleID: id, schedule: schedule, requestID: UUID().uuidString), kind: .write)
@@ -37,10 +39,10 @@ public struct ScheduleClient: Sendable {
 
     /// Replaces all that `create` has set, also whether the schedule is paused. Its counts and its running workflow stay.
     public func update<W: Workflow>(
-        _ id: String, _ workflow: W.Type, _ input: W.Input, at spec: ScheduleSpec, options: ScheduleOptions = .init(),
-        start: StartOptions = .init()
+        _ id: String, _ workflow: W.Type, _ input: W.Input, at spec: ScheduleSpec, overlap: ScheduleOverlap,
+        options: ScheduleOptions = .init(), start: StartOptions = .init()
     ) async throws(WorkflowCallError) {
-        let schedule = try await schedule(id, workflow, input, spec, options, start)
+        let schedule = try await schedule(id, workflow, input, spec, overlap, options, start)
         _ = try await call(
             Temporal.UpdateScheduleRequest(
                 namespace: namespace, scheduleID: id, schedule: schedule, requestID: UUID().uuidString), kind: .write)
@@ -79,7 +81,7 @@ public struct ScheduleClient: Sendable {
     }
 
     /// Acts now for each of the schedule's times within the span. Returns before the workflows have started.
-    public func backfill(_ id: String, _ span: ClosedRange<Date>, overlap: ScheduleOverlap = .bufferAll)
+    public func backfill(_ id: String, _ span: ClosedRange<Date>, overlap: ScheduleOverlap = .wait)
         async throws(WorkflowCallError)
     {
         let backfill = Temporal.BackfillRequest(
@@ -93,7 +95,7 @@ public struct ScheduleClient: Sendable {
     }
 
     private func schedule<W: Workflow>(
-        _ id: String, _: W.Type, _ input: W.Input, _ spec: ScheduleSpec,
+        _ id: String, _: W.Type, _ input: W.Input, _ spec: ScheduleSpec, _ overlap: ScheduleOverlap,
         _ options: ScheduleOptions, _ asked: StartOptions
     ) async throws(WorkflowCallError) -> Temporal.Schedule {
         guard asked.delay == nil, asked.idReuse == nil, !asked.terminatesRunning else {
@@ -103,15 +105,16 @@ public struct ScheduleClient: Sendable {
         }
         let start = try client.startRequest(
             W.workflowType, on: SwiftStart.taskQueue, id: options.workflowID ?? id, asked.keyed(for: W.self, input))
-        let action = Temporal.NewWorkflowExecutionInfo(
+        var action = Temporal.NewWorkflowExecutionInfo(
             workflowID: start.workflowID, workflowType: start.workflowType, taskQueue: start.taskQueue,
             input: try await client.stored(input, "the input").list,
             workflowExecutionTimeout: start.workflowExecutionTimeout, workflowRunTimeout: start.workflowRunTimeout,
             memo: start.memo, searchAttributes: start.searchAttributes, priority: start.priority)
+        if overlap == .once || overlap == .skip { action.header = [UInt8]().setting(header: SDKName.latestTimeHeader) }
         return .init(
             spec: spec.message, action: .init(startWorkflow: action),
             policies: .init(
-                overlapPolicy: options.overlap.policy, catchupWindow: .init(span: options.catchUpWindow),
+                overlapPolicy: overlap.policy, catchupWindow: .init(span: options.catchUpWindow),
                 pauseOnFailure: options.pausesOnFailure),
             state: .init(
                 paused: options.isPaused, limitedActions: options.actionCount != nil,

@@ -42,14 +42,14 @@ public struct ScheduleSpec: Equatable, Sendable {
     }
 }
 
-/// What happens to an action that is due while the last run of its schedule has not ended.
+/// What becomes of missed times: those of an outage, and those that come while the previous run is open.
 public enum ScheduleOverlap: Sendable {
-    /// It is dropped.
+    /// Each gets its run, one after the other. This suits billing.
+    case wait
+    /// The latest one gets a run. This suits a workflow that brings something up to date.
+    case once
+    /// None gets a run. This suits a workflow that only polls.
     case skip
-    /// It waits, unless another one does.
-    case bufferOne
-    /// All wait, and run one after the other.
-    case bufferAll
     /// The run is cancelled, and the action waits for its end.
     case cancelOther
     /// The run is terminated.
@@ -60,8 +60,8 @@ public enum ScheduleOverlap: Sendable {
     var policy: Temporal.ScheduleOverlapPolicy {
         switch self {
         case .skip: .skip
-        case .bufferOne: .bufferOne
-        case .bufferAll: .bufferAll
+        case .once: .bufferOne
+        case .wait: .bufferAll
         case .cancelOther: .cancelOther
         case .terminateOther: .terminateOther
         case .allowAll: .allowAll
@@ -71,7 +71,6 @@ public enum ScheduleOverlap: Sendable {
 
 /// How a schedule acts.
 public struct ScheduleOptions: Equatable, Sendable {
-    public var overlap: ScheduleOverlap
     /// Actions that an outage delays by more are dropped. At least 10 s.
     public var catchUpWindow: Duration
     /// The schedule pauses when a run fails or times out. Not with `allowAll`.
@@ -83,12 +82,14 @@ public struct ScheduleOptions: Equatable, Sendable {
     public var workflowID: String?
 
     public init(
-        overlap: ScheduleOverlap = .skip, catchUpWindow: Duration = .seconds(365 * 86_400),
-        pausesOnFailure: Bool = false,
-        isPaused: Bool = false, actionCount: Int? = nil, workflowID: String? = nil
+        catchUpWindow: Duration = .seconds(365 * 86_400), pausesOnFailure: Bool = false, isPaused: Bool = false,
+        actionCount: Int? = nil, workflowID: String? = nil
     ) {
-        (self.overlap, self.catchUpWindow, self.pausesOnFailure) = (overlap, catchUpWindow, pausesOnFailure)
-        (self.isPaused, self.actionCount, self.workflowID) = (isPaused, actionCount, workflowID)
+        self.catchUpWindow = catchUpWindow
+        self.pausesOnFailure = pausesOnFailure
+        self.isPaused = isPaused
+        self.actionCount = actionCount
+        self.workflowID = workflowID
     }
 }
 

@@ -79,6 +79,7 @@ public struct WorkflowHistory: Sendable {
             trace: description.trace)
         let run = WorkflowRun(start, ApplyContext(group: runID.group, index: runID.index, timeMilliseconds: 0))
         run.uuid = description.summary.runUUID
+        run.scheduledMilliseconds = description.scheduledMilliseconds
         run.namesCalls = description.namesCalls
         run.followsContract = description.followsContract
         run.storesAttempts = description.storesAttempts
@@ -161,6 +162,7 @@ private struct Recorded: Decodable {
     var namesCalls: Bool?
     var followsContract: Bool?
     var storesAttempts: Bool?
+    var scheduledMilliseconds: Int64?
     var objects: Data?
     var openSteps: [Checkpoint]?
     var isRepaired: Bool?
@@ -180,7 +182,7 @@ private struct Recorded: Decodable {
                 namesCalls: namesCalls ?? false, openSteps: openSteps?.map(\.summary) ?? [],
                 isRepaired: isRepaired ?? false, followsContract: followsContract ?? false,
                 objects: try objects.map { try RunObjects(decoding: Array($0)) },
-                storesAttempts: storesAttempts ?? false)
+                storesAttempts: storesAttempts ?? false, scheduledMilliseconds: scheduledMilliseconds ?? 0)
         }
     }
 }

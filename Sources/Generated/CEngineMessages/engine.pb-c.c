@@ -7203,7 +7203,7 @@ const ProtobufCMessageDescriptor raftoral__engine__configure_queue__descriptor =
   (ProtobufCMessageInit) raftoral__engine__configure_queue__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__declaration__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__declaration__field_descriptors[6] =
 {
   {
     "name",
@@ -7265,18 +7265,32 @@ static const ProtobufCFieldDescriptor raftoral__engine__declaration__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "pause_notes",
+    1260,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Declaration, pause_notes),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__declaration__field_indices_by_name[] = {
   1,   /* field[1] = app */
   3,   /* field[3] = is_overridden */
   0,   /* field[0] = name */
+  5,   /* field[5] = pause_notes */
   4,   /* field[4] = revision */
   2,   /* field[2] = value */
 };
-static const ProtobufCIntRange raftoral__engine__declaration__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__declaration__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 1260, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__declaration__descriptor =
 {
@@ -7286,10 +7300,10 @@ const ProtobufCMessageDescriptor raftoral__engine__declaration__descriptor =
   "Raftoral__Engine__Declaration",
   "raftoral.engine",
   sizeof(Raftoral__Engine__Declaration),
-  5,
+  6,
   raftoral__engine__declaration__field_descriptors,
   raftoral__engine__declaration__field_indices_by_name,
-  1,  raftoral__engine__declaration__number_ranges,
+  2,  raftoral__engine__declaration__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__declaration__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

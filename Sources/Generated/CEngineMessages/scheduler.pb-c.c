@@ -167,6 +167,22 @@ Raftoral__Engine__ScheduleProgress *
      protobuf_c_message_unpack (&raftoral__engine__schedule_progress__descriptor,
                                 allocator, len, data);
 }
+void   raftoral__engine__waiting_range__init
+                     (Raftoral__Engine__WaitingRange         *message)
+{
+  static const Raftoral__Engine__WaitingRange init_value = RAFTORAL__ENGINE__WAITING_RANGE__INIT;
+  *message = init_value;
+}
+Raftoral__Engine__WaitingRange *
+       raftoral__engine__waiting_range__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__WaitingRange *)
+     protobuf_c_message_unpack (&raftoral__engine__waiting_range__descriptor,
+                                allocator, len, data);
+}
 void   raftoral__engine__remote_runs__init
                      (Raftoral__Engine__RemoteRuns         *message)
 {
@@ -1088,7 +1104,7 @@ const ProtobufCMessageDescriptor raftoral__engine__schedule_definition__descript
   (ProtobufCMessageInit) raftoral__engine__schedule_definition__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__schedule_progress__field_descriptors[25] =
+static const ProtobufCFieldDescriptor raftoral__engine__schedule_progress__field_descriptors[26] =
 {
   {
     "policies",
@@ -1390,6 +1406,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__schedule_progress__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "ranges",
+    1260,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ScheduleProgress, n_ranges),
+    offsetof(Raftoral__Engine__ScheduleProgress, ranges),
+    &raftoral__engine__waiting_range__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__schedule_progress__field_indices_by_name[] = {
   14,   /* field[14] = action_count */
@@ -1407,6 +1435,7 @@ static const unsigned raftoral__engine__schedule_progress__field_indices_by_name
   19,   /* field[19] = paused_milliseconds */
   20,   /* field[20] = pauses */
   0,   /* field[0] = policies */
+  25,   /* field[25] = ranges */
   13,   /* field[13] = recent */
   23,   /* field[23] = remote */
   18,   /* field[18] = request_hashes */
@@ -1418,12 +1447,13 @@ static const unsigned raftoral__engine__schedule_progress__field_indices_by_name
   5,   /* field[5] = updated_milliseconds */
   2,   /* field[2] = zone */
 };
-static const ProtobufCIntRange raftoral__engine__schedule_progress__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__schedule_progress__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 340, 23 },
   { 760, 24 },
-  { 0, 25 }
+  { 1260, 25 },
+  { 0, 26 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__schedule_progress__descriptor =
 {
@@ -1433,11 +1463,88 @@ const ProtobufCMessageDescriptor raftoral__engine__schedule_progress__descriptor
   "Raftoral__Engine__ScheduleProgress",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ScheduleProgress),
-  25,
+  26,
   raftoral__engine__schedule_progress__field_descriptors,
   raftoral__engine__schedule_progress__field_indices_by_name,
-  3,  raftoral__engine__schedule_progress__number_ranges,
+  4,  raftoral__engine__schedule_progress__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__schedule_progress__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__waiting_range__field_descriptors[4] =
+{
+  {
+    "after_seconds",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WaitingRange, after_seconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "through_seconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WaitingRange, through_seconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WaitingRange, count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "spec",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WaitingRange, spec),
+    &temporal__api__schedule__v1__schedule_spec__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__waiting_range__field_indices_by_name[] = {
+  0,   /* field[0] = after_seconds */
+  2,   /* field[2] = count */
+  3,   /* field[3] = spec */
+  1,   /* field[1] = through_seconds */
+};
+static const ProtobufCIntRange raftoral__engine__waiting_range__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__waiting_range__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.WaitingRange",
+  "WaitingRange",
+  "Raftoral__Engine__WaitingRange",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__WaitingRange),
+  4,
+  raftoral__engine__waiting_range__field_descriptors,
+  raftoral__engine__waiting_range__field_indices_by_name,
+  1,  raftoral__engine__waiting_range__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__waiting_range__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__remote_runs__field_descriptors[5] =

@@ -377,7 +377,7 @@ const ProtobufCMessageDescriptor raftoral__run_delta__descriptor =
   (ProtobufCMessageInit) raftoral__run_delta__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__run_beginning__field_descriptors[15] =
+static const ProtobufCFieldDescriptor raftoral__run_beginning__field_descriptors[16] =
 {
   {
     "workflow_id",
@@ -559,6 +559,18 @@ static const ProtobufCFieldDescriptor raftoral__run_beginning__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "scheduled_milliseconds",
+    1260,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunBeginning, scheduled_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__run_beginning__field_indices_by_name[] = {
   11,   /* field[11] = follows_contract */
@@ -568,6 +580,7 @@ static const unsigned raftoral__run_beginning__field_indices_by_name[] = {
   10,   /* field[10] = names_calls */
   13,   /* field[13] = objects */
   4,   /* field[4] = request_id */
+  15,   /* field[15] = scheduled_milliseconds */
   7,   /* field[7] = started_milliseconds */
   14,   /* field[14] = stores_attempts */
   5,   /* field[5] = traceparent */
@@ -577,12 +590,13 @@ static const unsigned raftoral__run_beginning__field_indices_by_name[] = {
   0,   /* field[0] = workflow_id */
   1,   /* field[1] = workflow_type */
 };
-static const ProtobufCIntRange raftoral__run_beginning__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__run_beginning__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 830, 13 },
   { 1200, 14 },
-  { 0, 15 }
+  { 1260, 15 },
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor raftoral__run_beginning__descriptor =
 {
@@ -592,10 +606,10 @@ const ProtobufCMessageDescriptor raftoral__run_beginning__descriptor =
   "Raftoral__RunBeginning",
   "raftoral",
   sizeof(Raftoral__RunBeginning),
-  15,
+  16,
   raftoral__run_beginning__field_descriptors,
   raftoral__run_beginning__field_indices_by_name,
-  3,  raftoral__run_beginning__number_ranges,
+  4,  raftoral__run_beginning__number_ranges,
   (ProtobufCMessageInit) raftoral__run_beginning__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

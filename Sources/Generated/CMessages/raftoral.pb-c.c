@@ -11146,7 +11146,7 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__search_at
   (ProtobufCMessageInit) raftoral__describe_workflow_response__search_attributes_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[23] =
+static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[24] =
 {
   {
     "summary",
@@ -11424,6 +11424,18 @@ static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "scheduled_milliseconds",
+    1260,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowResponse, scheduled_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_workflow_response__field_indices_by_name[] = {
   7,   /* field[7] = cancel_log_index */
@@ -11444,13 +11456,14 @@ static const unsigned raftoral__describe_workflow_response__field_indices_by_nam
   16,   /* field[16] = open_steps */
   21,   /* field[21] = reset_run_uuid */
   2,   /* field[2] = result */
+  23,   /* field[23] = scheduled_milliseconds */
   10,   /* field[10] = search_attributes */
   22,   /* field[22] = stores_attempts */
   0,   /* field[0] = summary */
   5,   /* field[5] = traceparent */
   6,   /* field[6] = tracestate */
 };
-static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[8 + 1] =
+static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[9 + 1] =
 {
   { 1, 0 },
   { 130, 12 },
@@ -11460,7 +11473,8 @@ static const ProtobufCIntRange raftoral__describe_workflow_response__number_rang
   { 830, 19 },
   { 840, 20 },
   { 1200, 22 },
-  { 0, 23 }
+  { 1260, 23 },
+  { 0, 24 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descriptor =
 {
@@ -11470,10 +11484,10 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descripto
   "Raftoral__DescribeWorkflowResponse",
   "raftoral",
   sizeof(Raftoral__DescribeWorkflowResponse),
-  23,
+  24,
   raftoral__describe_workflow_response__field_descriptors,
   raftoral__describe_workflow_response__field_indices_by_name,
-  8,  raftoral__describe_workflow_response__number_ranges,
+  9,  raftoral__describe_workflow_response__number_ranges,
   (ProtobufCMessageInit) raftoral__describe_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -12528,7 +12542,7 @@ const ProtobufCMessageDescriptor raftoral__declare_request__descriptor =
   (ProtobufCMessageInit) raftoral__declare_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__declared_schedule__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__declared_schedule__field_descriptors[7] =
 {
   {
     "workflow_type",
@@ -12602,19 +12616,33 @@ static const ProtobufCFieldDescriptor raftoral__declared_schedule__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "keeps_latest_time",
+    1260,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeclaredSchedule, keeps_latest_time),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__declared_schedule__field_indices_by_name[] = {
   2,   /* field[2] = cron */
+  6,   /* field[6] = keeps_latest_time */
   5,   /* field[5] = run_key */
   4,   /* field[4] = skips_overlap */
   3,   /* field[3] = time_zone */
   1,   /* field[1] = version */
   0,   /* field[0] = workflow_type */
 };
-static const ProtobufCIntRange raftoral__declared_schedule__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__declared_schedule__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 1260, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__declared_schedule__descriptor =
 {
@@ -12624,10 +12652,10 @@ const ProtobufCMessageDescriptor raftoral__declared_schedule__descriptor =
   "Raftoral__DeclaredSchedule",
   "raftoral",
   sizeof(Raftoral__DeclaredSchedule),
-  6,
+  7,
   raftoral__declared_schedule__field_descriptors,
   raftoral__declared_schedule__field_indices_by_name,
-  1,  raftoral__declared_schedule__number_ranges,
+  2,  raftoral__declared_schedule__number_ranges,
   (ProtobufCMessageInit) raftoral__declared_schedule__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -159,8 +159,10 @@ public struct RunBeginning: WireMessage {
     public var objects: Optional<RunObjects>
     /// May become false with a new epoch.
     public var storesAttempts: Bool
+    /// 0: no schedule has started it.
+    public var scheduledMilliseconds: Int64
 
-    public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, requestID: String = "", trace: TraceContext? = nil, startedMilliseconds: Int64 = 0, uuid: String = "", hasUniqueKeys: Bool = false, namesCalls: Bool = false, followsContract: Bool = false, keyOrigins: [MirroredOrigin] = [], objects: RunObjects? = nil, storesAttempts: Bool = false) {
+    public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, requestID: String = "", trace: TraceContext? = nil, startedMilliseconds: Int64 = 0, uuid: String = "", hasUniqueKeys: Bool = false, namesCalls: Bool = false, followsContract: Bool = false, keyOrigins: [MirroredOrigin] = [], objects: RunObjects? = nil, storesAttempts: Bool = false, scheduledMilliseconds: Int64 = 0) {
         self.workflowID = workflowID
         self.type = type
         self.version = version
@@ -175,6 +177,7 @@ public struct RunBeginning: WireMessage {
         self.keyOrigins = keyOrigins
         self.objects = objects
         self.storesAttempts = storesAttempts
+        self.scheduledMilliseconds = scheduledMilliseconds
     }
 }
 
@@ -206,11 +209,13 @@ extension RunBeginning: ProtobufMessage {
             followsContract: raw.pointee.follows_contract != 0,
             keyOrigins: try FieldReader.list(raw.pointee.n_key_origins, raw.pointee.key_origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RunBeginning.key_origins") },
             objects: try FieldReader.message(raw.pointee.objects),
-            storesAttempts: raw.pointee.stores_attempts != 0)
+            storesAttempts: raw.pointee.stores_attempts != 0,
+            scheduledMilliseconds: raw.pointee.scheduled_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.scheduledMilliseconds != 0 { writer.varint(1260, UInt64(truncatingIfNeeded: self.scheduledMilliseconds)) }
         if self.storesAttempts { writer.varint(1200, self.storesAttempts ? 1 : 0) }
         if let value = self.objects { do { let mark = writer.count; value.write(to: &writer); writer.header(830, since: mark) } }
         for element in self.keyOrigins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(13, since: mark) } }

@@ -2184,8 +2184,10 @@ public struct DescribeWorkflowResponse: WireMessage {
     public var resetRunUUID: String
     /// Of a Swift run that has the rules of protocol level 12.
     public var storesAttempts: Bool
+    /// Of a Swift run that a schedule has started: the unix time for which it is; otherwise 0.
+    public var scheduledMilliseconds: Int64
 
-    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], furtherArguments: [Payload] = [], nextIdempotencyKey: String = "", isExported: Bool = false, namesCalls: Bool = false, openSteps: [CheckpointSummary] = [], isRepaired: Bool = false, nextPageToken: String = "", followsContract: Bool = false, objects: RunObjects? = nil, eventCount: UInt64 = 0, resetRunUUID: String = "", storesAttempts: Bool = false) {
+    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], furtherArguments: [Payload] = [], nextIdempotencyKey: String = "", isExported: Bool = false, namesCalls: Bool = false, openSteps: [CheckpointSummary] = [], isRepaired: Bool = false, nextPageToken: String = "", followsContract: Bool = false, objects: RunObjects? = nil, eventCount: UInt64 = 0, resetRunUUID: String = "", storesAttempts: Bool = false, scheduledMilliseconds: Int64 = 0) {
         self.summary = summary
         self.input = input
         self.result = result
@@ -2208,6 +2210,7 @@ public struct DescribeWorkflowResponse: WireMessage {
         self.eventCount = eventCount
         self.resetRunUUID = resetRunUUID
         self.storesAttempts = storesAttempts
+        self.scheduledMilliseconds = scheduledMilliseconds
     }
 }
 
@@ -2247,11 +2250,13 @@ extension DescribeWorkflowResponse: ProtobufMessage {
             objects: try FieldReader.message(raw.pointee.objects),
             eventCount: raw.pointee.event_count,
             resetRunUUID: try FieldReader.text(raw.pointee.reset_run_uuid, "raftoral.DescribeWorkflowResponse.reset_run_uuid"),
-            storesAttempts: raw.pointee.stores_attempts != 0)
+            storesAttempts: raw.pointee.stores_attempts != 0,
+            scheduledMilliseconds: raw.pointee.scheduled_milliseconds)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.scheduledMilliseconds != 0 { writer.varint(1260, UInt64(truncatingIfNeeded: self.scheduledMilliseconds)) }
         if self.storesAttempts { writer.varint(1200, self.storesAttempts ? 1 : 0) }
         if !self.resetRunUUID.isEmpty { writer.text(841, self.resetRunUUID) }
         if self.eventCount != 0 { writer.varint(840, UInt64(truncatingIfNeeded: self.eventCount)) }
@@ -2723,14 +2728,17 @@ public struct DeclaredSchedule: WireMessage {
     public var skipsOverlap: Bool
     /// For limits; empty: none.
     public var runKey: String
+    /// A later time replaces one that has not started.
+    public var keepsLatestTime: Bool
 
-    public init(type: String = "", version: UInt32 = 0, cron: String = "", timeZone: String = "", skipsOverlap: Bool = false, runKey: String = "") {
+    public init(type: String = "", version: UInt32 = 0, cron: String = "", timeZone: String = "", skipsOverlap: Bool = false, runKey: String = "", keepsLatestTime: Bool = false) {
         self.type = type
         self.version = version
         self.cron = cron
         self.timeZone = timeZone
         self.skipsOverlap = skipsOverlap
         self.runKey = runKey
+        self.keepsLatestTime = keepsLatestTime
     }
 }
 
@@ -2754,11 +2762,13 @@ extension DeclaredSchedule: ProtobufMessage {
             cron: try FieldReader.text(raw.pointee.cron, "raftoral.DeclaredSchedule.cron"),
             timeZone: try FieldReader.text(raw.pointee.time_zone, "raftoral.DeclaredSchedule.time_zone"),
             skipsOverlap: raw.pointee.skips_overlap != 0,
-            runKey: try FieldReader.text(raw.pointee.run_key, "raftoral.DeclaredSchedule.run_key"))
+            runKey: try FieldReader.text(raw.pointee.run_key, "raftoral.DeclaredSchedule.run_key"),
+            keepsLatestTime: raw.pointee.keeps_latest_time != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.keepsLatestTime { writer.varint(1260, self.keepsLatestTime ? 1 : 0) }
         if !self.runKey.isEmpty { writer.text(6, self.runKey) }
         if self.skipsOverlap { writer.varint(5, self.skipsOverlap ? 1 : 0) }
         if !self.timeZone.isEmpty { writer.text(4, self.timeZone) }

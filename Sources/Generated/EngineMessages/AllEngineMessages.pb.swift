@@ -35,6 +35,7 @@ package enum AllEngineMessages {
         TimeZoneRules.self,
         ScheduleDefinition.self,
         ScheduleProgress.self,
+        WaitingRange.self,
         RemoteRuns.self,
         PendingOrder.self,
         HeardChain.self,

@@ -2438,13 +2438,16 @@ public struct Declaration: ComparedByEncoding {
     public var isOverridden: Bool
     /// The log entry that has last changed this message.
     public var revision: UInt64
+    /// Not empty: a deploy has removed the schedule while it was paused. From protocol level 12 on.
+    public var pauseNotes: String
 
-    public init(name: String = "", app: String = "", value: String = "", isOverridden: Bool = false, revision: UInt64 = 0) {
+    public init(name: String = "", app: String = "", value: String = "", isOverridden: Bool = false, revision: UInt64 = 0, pauseNotes: String = "") {
         self.name = name
         self.app = app
         self.value = value
         self.isOverridden = isOverridden
         self.revision = revision
+        self.pauseNotes = pauseNotes
     }
 }
 
@@ -2467,11 +2470,13 @@ extension Declaration: ProtobufMessage {
             app: try FieldReader.text(raw.pointee.app, "raftoral.engine.Declaration.app"),
             value: try FieldReader.text(raw.pointee.value, "raftoral.engine.Declaration.value"),
             isOverridden: raw.pointee.is_overridden != 0,
-            revision: raw.pointee.revision)
+            revision: raw.pointee.revision,
+            pauseNotes: try FieldReader.text(raw.pointee.pause_notes, "raftoral.engine.Declaration.pause_notes"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.pauseNotes.isEmpty { writer.text(1260, self.pauseNotes) }
         if self.revision != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.revision)) }
         if self.isOverridden { writer.varint(4, self.isOverridden ? 1 : 0) }
         if !self.value.isEmpty { writer.text(3, self.value) }
@@ -2499,7 +2504,7 @@ extension ExecutionCommand {
         }
 
         @usableFromInline var _fields: Fields
-        /// With the revision that it replaces. Without an app, it is forgotten.
+        /// With the revision that it replaces. Without an app or a pause, it is forgotten.
         @inlinable public var declaration: Declaration {
             _read { yield _fields.declaration }
             _modify { _own(); yield &_fields.declaration }

@@ -426,8 +426,10 @@ public struct ScheduleProgress: ComparedByEncoding {
     public var remote: Optional<RemoteRuns>
     /// Not 0: a rewind has gone back to this time, and the schedule waits for the release.
     public var restoredMilliseconds: Int64
+    /// That follow the buffer's times, in order. From protocol level 12 on.
+    public var ranges: [WaitingRange]
 
-    public init(policies: Temporal.SchedulePolicies, state: Temporal.ScheduleState, zone: String = "", revision: UInt64 = 0, createdMilliseconds: Int64 = 0, updatedMilliseconds: Int64 = 0, cursorSeconds: Int64 = 0, nextSeconds: Int64 = 0, nextMilliseconds: Int64 = 0, dueMilliseconds: Int64 = 0, buffer: [BufferedAction] = [], backfills: [PendingBackfill] = [], running: ScheduledRun? = nil, recent: [Temporal.ScheduleActionResult] = [], actionCount: Int64 = 0, missedCount: Int64 = 0, skippedCount: Int64 = 0, droppedCount: Int64 = 0, requestHashes: [UInt64] = [], pausedMilliseconds: Int64 = 0, pauses: [PastPause] = [], blockedCount: Int64 = 0, blockedMilliseconds: Int64 = 0, remote: RemoteRuns? = nil, restoredMilliseconds: Int64 = 0) {
+    public init(policies: Temporal.SchedulePolicies, state: Temporal.ScheduleState, zone: String = "", revision: UInt64 = 0, createdMilliseconds: Int64 = 0, updatedMilliseconds: Int64 = 0, cursorSeconds: Int64 = 0, nextSeconds: Int64 = 0, nextMilliseconds: Int64 = 0, dueMilliseconds: Int64 = 0, buffer: [BufferedAction] = [], backfills: [PendingBackfill] = [], running: ScheduledRun? = nil, recent: [Temporal.ScheduleActionResult] = [], actionCount: Int64 = 0, missedCount: Int64 = 0, skippedCount: Int64 = 0, droppedCount: Int64 = 0, requestHashes: [UInt64] = [], pausedMilliseconds: Int64 = 0, pauses: [PastPause] = [], blockedCount: Int64 = 0, blockedMilliseconds: Int64 = 0, remote: RemoteRuns? = nil, restoredMilliseconds: Int64 = 0, ranges: [WaitingRange] = []) {
         self.policies = policies
         self.state = state
         self.zone = zone
@@ -453,6 +455,7 @@ public struct ScheduleProgress: ComparedByEncoding {
         self.blockedMilliseconds = blockedMilliseconds
         self.remote = remote
         self.restoredMilliseconds = restoredMilliseconds
+        self.ranges = ranges
     }
 }
 
@@ -495,11 +498,13 @@ extension ScheduleProgress: ProtobufMessage {
             blockedCount: raw.pointee.blocked_count,
             blockedMilliseconds: raw.pointee.blocked_milliseconds,
             remote: try FieldReader.message(raw.pointee.remote),
-            restoredMilliseconds: raw.pointee.restored_milliseconds)
+            restoredMilliseconds: raw.pointee.restored_milliseconds,
+            ranges: try FieldReader.list(raw.pointee.n_ranges, raw.pointee.ranges) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ScheduleProgress.ranges") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.ranges.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1260, since: mark) } }
         if self.restoredMilliseconds != 0 { writer.varint(760, UInt64(truncatingIfNeeded: self.restoredMilliseconds)) }
         if let value = self.remote { do { let mark = writer.count; value.write(to: &writer); writer.header(340, since: mark) } }
         if self.blockedMilliseconds != 0 { writer.varint(23, UInt64(truncatingIfNeeded: self.blockedMilliseconds)) }
@@ -525,6 +530,53 @@ extension ScheduleProgress: ProtobufMessage {
         if !self.zone.isEmpty { writer.text(3, self.zone) }
         do { let mark = writer.count; self.state.write(to: &writer); writer.header(2, since: mark) }
         do { let mark = writer.count; self.policies.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
+/// Consecutive nominal times that have come, and that wait for their runs outside of the buffer.
+public struct WaitingRange: ComparedByEncoding {
+    public var afterSeconds: Int64
+    /// The last of them.
+    public var throughSeconds: Int64
+    public var count: Int64
+    /// That has these times, if an update has replaced it since.
+    public var spec: Optional<Temporal.ScheduleSpec>
+
+    public init(afterSeconds: Int64 = 0, throughSeconds: Int64 = 0, count: Int64 = 0, spec: Temporal.ScheduleSpec? = nil) {
+        self.afterSeconds = afterSeconds
+        self.throughSeconds = throughSeconds
+        self.count = count
+        self.spec = spec
+    }
+}
+
+extension WaitingRange: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__WaitingRange
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__waiting_range__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.WaitingRange" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__waiting_range__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            afterSeconds: raw.pointee.after_seconds,
+            throughSeconds: raw.pointee.through_seconds,
+            count: raw.pointee.count,
+            spec: try FieldReader.message(raw.pointee.spec))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.spec { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.count != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.count)) }
+        if self.throughSeconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.throughSeconds)) }
+        if self.afterSeconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.afterSeconds)) }
     }
 }
 

@@ -46,7 +46,7 @@ def declare(app, order):
         return app.remote_object("Wallet", queue=queue).remote_method(method).of(order["id"]) if method else app.remote(name, queue=queue)
     if method:
         return app.object("Wallet", list).method(name=method)(body).of(order["id"])
-    return app.function(name=name, schedule=order.get("schedule"))(body)
+    return app.function(name=name, **({"schedule": order["schedule"], "overlap": "wait"} if "schedule" in order else {}))(body)
 
 
 async def obey(order):

@@ -293,8 +293,8 @@ def test_a_worker_serves_clients_until_sigterm(caplog: pytest.LogCaptureFixture)
             await production.client_main()
             assert production.find_receipt("order-7") == "receipt for 900" and production.find_receipt("order-8") is None
             await check_limit()
-            command("schedule trigger shop/report")
-            await until(lambda: "mailed the daily report" in journal)
+            command("schedule backfill shop/bill --from 2024-02-28T00:00:00Z --to 2024-03-01T00:00:00Z")
+            await until(lambda: {"mailed the invoice for 2024-02-28", "mailed the invoice for 2024-02-29"} <= set(journal))
         finally:
             production.on_shutdown()
             os.kill(os.getpid(), signal.SIGTERM)

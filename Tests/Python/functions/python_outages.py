@@ -116,7 +116,7 @@ async def waits(ctx, queue):
 
 if OPTIONS.get("every"):
 
-    @app.function(schedule=OPTIONS["every"])
+    @app.function(schedule=OPTIONS["every"], overlap="wait")
     async def regular(ctx):
         pass
 

@@ -36,7 +36,7 @@ async def pays(ctx, order):
     return await ctx.options(**options).step(pay, order)
 
 
-@app.function(schedule=OPTIONS.get("every"))
+@app.function(schedule=OPTIONS.get("every"), overlap="wait")
 async def regular(ctx):
     pass
 

@@ -23,7 +23,7 @@ def work(what: str) -> None:
         time.sleep(0.05)
 
 
-@app.function(key=lambda tenant, later: tenant, limit=OPTIONS.get("limit", 3), limit_per_key=2)
+@app.function(key=lambda tenant, later: tenant, limit=OPTIONS.get("limit", 3), limit_per_key=2, overlap="wait")
 async def convert(ctx, tenant, later=None):
     if later:
         ctx.continue_as_new(tenant=later)
@@ -47,7 +47,7 @@ async def ask(ctx, tenant, queue, delegates=False):
     await (ctx.child(helper, tenant, queue, True) if delegates else ctx.options(queue=queue).step(work, tenant))
 
 
-@app.function(key=lambda: "house", limit_per_key=1, schedule=timedelta(seconds=1) if OPTIONS.get("schedule") else None)
+@app.function(key=lambda: "house", limit_per_key=1, schedule=timedelta(seconds=1) if OPTIONS.get("schedule") else None, overlap="wait")
 async def sweep(ctx):
     await ctx.step(work, ctx.id)
 

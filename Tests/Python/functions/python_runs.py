@@ -40,7 +40,7 @@ async def charge() -> Receipt:
     raise ConnectionError("the bank is down")
 
 
-@app.function
+@app.function(overlap="wait")
 async def obey(ctx, progress=None):
     if progress is not None:
         ctx.set_progress(progress)
@@ -55,7 +55,7 @@ async def obey(ctx, progress=None):
         await ctx.child(pay.options(attributes={"Parent": ctx.id}), 2)
 
 
-@app.function
+@app.function(overlap="wait")
 async def pay(ctx, attempts: int) -> int:
     await ctx.step(reserve)
     return (await ctx.options(attempts=attempts, backoff=0.001).step(charge)).code
@@ -64,7 +64,7 @@ async def pay(ctx, attempts: int) -> int:
 functions = {"obey": obey, "pay": pay, "foreign": app.remote("obey", queue=f"{app.queue}-other")}
 if not given["portable"]:
 
-    @app.function(name=f"{app.queue}-limited", key=lambda key: key, limit_per_key=1)
+    @app.function(name=f"{app.queue}-limited", key=lambda key: key, limit_per_key=1, overlap="wait")
     async def limited(ctx, key):
         await ctx.receive("go")
 

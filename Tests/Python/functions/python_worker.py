@@ -642,7 +642,7 @@ async def generated(ctx, program):
 
 if OPTIONS.get("every"):
 
-    @app.function(schedule=OPTIONS["every"])
+    @app.function(schedule=OPTIONS["every"], overlap="wait")
     async def regular(ctx):
         await ctx.step(note, "regular")
 

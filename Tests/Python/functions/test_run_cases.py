@@ -214,8 +214,13 @@ def test_a_schedule_has_arguments_and_keeps_its_pause(connect, server):
     schedule.pause()
     schedule.trigger()
     first = await_run("first")
+    changed = server.call("DescribeSchedule", schedule_id=id).schedule
+    changed.policies.overlap_policy, changed.policies.pause_on_failure = "SCHEDULE_OVERLAP_POLICY_SKIP", True
+    server.call("UpdateSchedule", schedule_id=id, schedule=changed, request_id=id)
     function.schedule(id, "@every 1s", "second")
-    assert server.call("DescribeSchedule", schedule_id=id).schedule.state.paused
+    replaced = server.call("DescribeSchedule", schedule_id=id).schedule
+    assert replaced.state.paused and replaced.policies.pause_on_failure
+    assert replaced.policies.overlap_policy != changed.policies.overlap_policy
     schedule.trigger()
     assert app.obey.count(status="running") == 1
     first.signal("go", "end")
@@ -228,6 +233,8 @@ def test_a_schedule_has_arguments_and_keeps_its_pause(connect, server):
             foreign()
     with refused("cannot have the option delay"):
         app.obey.options(delay=5).schedule(id, NEVER)
+    with refused('UsageError.*"wait" for a run for each missed time, "once" for .* "skip" for none'):
+        app.foreign.schedule(f"{id}-foreign", NEVER)
     with refused("6 fields"):
         function.schedule(id, "0 0 9 * * *")
     with refused("is reserved"):

@@ -9,8 +9,7 @@ import XCTest
 
 extension ScheduleBench {
     @discardableResult
-    fileprivate func update(_ change: (inout ExecutionCommand.UpdateSchedule) throws -> Void) throws -> ExecutionResult
-    {
+    func update(_ change: (inout ExecutionCommand.UpdateSchedule) throws -> Void) throws -> ExecutionResult {
         var update = ExecutionCommand.UpdateSchedule(
             scheduleID: "s", definition: try XCTUnwrap(schedules["s", in: 0]).definition, policies: progress.policies,
             state: progress.state)
@@ -29,7 +28,10 @@ final class ScheduleAccountsTests: XCTestCase {
             func policy() -> Temporal.ScheduleOverlapPolicy { .init(rawValue: Int32(draw(1...6))) }
             let bench = try ScheduleBench()
             var (interval, expected): (Int64, Int64) = (5, 0)
-            try bench.create("@every 5s", policy(), window: 60) { $0.policies.pauseOnFailure = true }
+            try bench.create("@every 5s", policy(), window: 60) {
+                $0.policies.pauseOnFailure = true
+                if seed % 2 == 0 { $0.definition.keepLatestTime() }
+            }
             for _ in 0..<80 {
                 let later = bench.now + (draw(0...30) == 0 ? 2_000 : draw(0...8))
                 if !bench.progress.state.paused { expected += later / interval - bench.now / interval }
@@ -96,7 +98,8 @@ final class ScheduleAccountsTests: XCTestCase {
     private func pauseAndUpdateDuringACatchUp(
         _ policy: Temporal.ScheduleOverlapPolicy, later: Temporal.ScheduleOverlapPolicy?
     ) throws {
-        let bench = try ScheduleBench()
+        // From level 12 on, `bufferAll` is refused as late as `allowAll`.
+        let bench = try ScheduleBench(level: later == nil ? Version.protocolLevel : 11)
         try bench.create("@every 1s", policy, window: 1_000_000)
         bench.now += 110_000
         for _ in 0..<ScheduleProgress.pauseCountMax + 3 {

@@ -151,7 +151,7 @@ final class SchedulesTests: XCTestCase {
     }
 
     func test_theBufferIsBounded() throws {
-        let bench = try ScheduleBench()
+        let bench = try ScheduleBench(level: 11)
         try bench.create("@every 1s", .bufferAll)
         bench.leap(to: 2_011)
         XCTAssertEqual(bench.progress.buffer.count, ScheduleProgress.bufferedCountMax)
@@ -315,7 +315,8 @@ final class SchedulesTests: XCTestCase {
         XCTAssertEqual(try bench.create("@every 10s", .bufferAll), .done)
         bench.schedules.byteCountLimit = 0
         bench.pass(to: 1_040)
-        XCTAssertEqual([bench.progress.buffer.count, Int(bench.progress.droppedCount)], [1, 2])
+        XCTAssertEqual(
+            [bench.progress.buffer.count, bench.progress.ranges.count, bench.progress.waitingCount], [1, 1, 3])
     }
 
     func test_theRunsOfACronWorkflowBeginInItsZone() throws {

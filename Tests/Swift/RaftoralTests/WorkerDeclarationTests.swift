@@ -18,7 +18,7 @@ private struct Export: Workflow {
 }
 
 private struct Garbled: Workflow {
-    static let schedule = WorkflowSchedule.cron("0 9 * * *", timeZone: "Europe/Atlantis")
+    static let schedule = WorkflowSchedule.cron("0 9 * * *", timeZone: "Europe/Atlantis", overlap: .wait)
 
     func run(_: Void, _ context: Context<Self>) async throws {}
 }

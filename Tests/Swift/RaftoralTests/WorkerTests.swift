@@ -53,7 +53,7 @@ final class WorkerTests: LoopTestCase {
                 XCTAssertEqual(child, "AB")
                 let others = try await nodes[0].listWorkflows(.init()).workflows
                 XCTAssertEqual(others.count, 0)
-                try await worker.schedules.create("daily", Shout.self, "a", at: .cron("0 9 * * *"))
+                try await worker.schedules.create("daily", Shout.self, "a", at: .cron("0 9 * * *"), overlap: .skip)
                 let own = try await nodes[0].namespace("shop").schedules.list()
                 let foreign = try await nodes[0].schedules.list()
                 XCTAssertEqual([own.map(\.id), foreign.map(\.id)], [["daily"], []])

@@ -94,6 +94,7 @@ final class MirrorTests: XCTestCase {
         run.epoch = 4
         run.stalled = "s"
         run.uuid = "uuid"
+        run.scheduledMilliseconds = 4_000
         run.hasUniqueKeys = true
         run.namesCalls = true
         run.followsContract = true

@@ -66,7 +66,7 @@ private struct Digest<Build: Release>: Workflow {
 
 private struct Reminder<Build: Release>: Workflow {
     static var workflowType: String { "reminder" }
-    static var schedule: WorkflowSchedule { .every(.seconds(10 * Build.value)) }
+    static var schedule: WorkflowSchedule { .every(.seconds(10 * Build.value), overlap: .wait) }
     let service: Service
 
     func run(_: Void, _ context: Context<Self>) async throws {

@@ -103,7 +103,7 @@ private struct Booking: Workflow {
 }
 
 private struct Daily: Workflow {
-    static let schedule = WorkflowSchedule.every(.seconds(86_400))
+    static let schedule = WorkflowSchedule.every(.seconds(86_400), overlap: .wait)
     static let runKey = WorkflowKey<Void> { "office" }
     let notes: Notes<String>
 
@@ -127,17 +127,17 @@ private struct Stopped: Mistaken {
 
 private struct Hungry: Mistaken {
     typealias Input = Int
-    static let schedule = WorkflowSchedule.cron("@daily")
+    static let schedule = WorkflowSchedule.cron("@daily", overlap: .wait)
 }
 
 private struct Hasty: Mistaken {
     typealias Input = Void
-    static let schedule = WorkflowSchedule.every(.milliseconds(1_500))
+    static let schedule = WorkflowSchedule.every(.milliseconds(1_500), overlap: .wait)
 }
 
 private struct Garbled: Mistaken {
     typealias Input = Void
-    static let schedule = WorkflowSchedule.cron("every morning")
+    static let schedule = WorkflowSchedule.cron("every morning", overlap: .wait)
 }
 
 private struct Rival: Mistaken {
@@ -179,7 +179,7 @@ final class DeclarationTests: XCTestCase {
             _ = try await cluster.start(Report.self, Job(customer: "cy", next: "di"), id: "continued")
             _ = try await cluster.start(Report.self, Job(customer: "ed"), id: "signalled", sending: Listener.word, "")
             for id in ["1", "2"] { _ = try await cluster.start(Report.self, Job(customer: long + id), id: id) }
-            try await cluster.schedules.create("s", Report.self, Job(customer: "flo"), at: .init())
+            try await cluster.schedules.create("s", Report.self, Job(customer: "flo"), at: .init(), overlap: .skip)
             try await cluster.schedules.trigger("s")
             try await time.advance(by: .seconds(3_600))
             let scheduled = try await cluster.schedules.describe("s").summary.recentActions.map(\.workflowID)

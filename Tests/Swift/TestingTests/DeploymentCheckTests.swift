@@ -139,7 +139,8 @@ final class DeploymentCheckTests: XCTestCase {
         for codec in [nil, Masker()] {
             try await withTestCluster(Newsletter<Mailing>(), codec: codec) { cluster, _ in
                 try await cluster.schedules.create(
-                    "weekly", Newsletter<Mailing>.self, Mailing(), at: .cron("@weekly"), options: .init(isPaused: true))
+                    "weekly", Newsletter<Mailing>.self, Mailing(), at: .cron("@weekly"), overlap: .skip,
+                    options: .init(isPaused: true))
                 let same = try await cluster.checkReplay(with: Newsletter<Mailing>())
                 expect([same.checkedScheduleCount, same.divergences.count], is: [1, 0])
 

@@ -10,12 +10,39 @@ private struct Invoice: Workflow {
     }
 }
 
+/// Its first run outlasts three further times of an hourly schedule. Each run continues as new once.
+private struct Closing: Workflow {
+    func run(_ isContinued: Bool, _ context: Context<Self>) async throws -> Int {
+        guard isContinued else { try await context.continueAsNew(true) }
+        try await context.sleep(for: .seconds(3 * 3_600 + 1_800))
+        return Int(context.scheduledTime?.timeIntervalSince1970 ?? 0)
+    }
+}
+
 final class ScheduleClientTests: XCTestCase {
+    func testALateRunKnowsItsTimeWhichItsOverlapChooses() async throws {
+        for (overlap, hours): (ScheduleOverlap, Int) in [(.wait, 1), (.once, 3), (.skip, 4)] {
+            try await withTestCluster(Closing()) { cluster, time in
+                try await cluster.schedules.create(
+                    "hourly", Closing.self, false, at: .every(.seconds(3_600)), overlap: overlap,
+                    options: .init(actionCount: 2))
+                try await time.advance(by: .seconds(10 * 3_600))
+                let actions = try await cluster.schedules.describe("hourly").summary.recentActions
+                var times: [Int] = []
+                for action in actions {
+                    times.append(try await cluster.run(of: Closing.self, id: action.workflowID).result())
+                }
+                let first = Int(actions.first?.time.timeIntervalSince1970 ?? 0)
+                XCTAssertEqual(times, [first, first + hours * 3_600], "\(overlap)")
+            }
+        }
+    }
+
     func testAScheduleStartsASwiftWorkflowEachMonthInItsZone() async throws {
         try await withTestCluster(Invoice()) { cluster, time in
             let schedules = cluster.schedules
             try await schedules.create(
-                "monthly", Invoice.self, "Ada", at: .cron("0 6 1 * *", timeZone: "Europe/Berlin"),
+                "monthly", Invoice.self, "Ada", at: .cron("0 6 1 * *", timeZone: "Europe/Berlin"), overlap: .wait,
                 options: .init(actionCount: 12))
             try await time.advance(by: .seconds(400 * 86_400))
             let year = try await schedules.describe("monthly")
@@ -33,7 +60,8 @@ final class ScheduleClientTests: XCTestCase {
         try await withTestCluster(Invoice()) { cluster, time in
             let start = StartOptions(timeout: .seconds(10), memo: ["note": 7], searchAttributes: ["Customer": "Ada"])
             try await cluster.schedules.create(
-                "daily", Invoice.self, "Ada", at: .cron("@daily"), options: .init(actionCount: 1), start: start)
+                "daily", Invoice.self, "Ada", at: .cron("@daily"), overlap: .skip, options: .init(actionCount: 1),
+                start: start)
             try await time.advance(by: .seconds(2 * 86_400))
             let runs = try await cluster.workflows(where: "Customer = 'Ada'").page().runs
             XCTAssertEqual(runs.map(\.status), [.timedOut])
@@ -41,7 +69,7 @@ final class ScheduleClientTests: XCTestCase {
             expect(try await run.memo("note", as: Int.self), is: 7)
             await expectFailure("no `delay`") {
                 try await cluster.schedules.update(
-                    "daily", Invoice.self, "", at: .cron("@daily"), start: .init(delay: .seconds(1)))
+                    "daily", Invoice.self, "", at: .cron("@daily"), overlap: .skip, start: .init(delay: .seconds(1)))
             }
         }
     }
@@ -50,7 +78,8 @@ final class ScheduleClientTests: XCTestCase {
         try await withTestCluster(Invoice()) { cluster, _ in
             let thread = try LoopThread()
             let client = RaftoralClient(peers: [cluster.address], on: thread.loop)
-            try await client.namespace("default").schedules.create("daily", Invoice.self, "Ada", at: .cron("@daily"))
+            try await client.namespace("default").schedules.create(
+                "daily", Invoice.self, "Ada", at: .cron("@daily"), overlap: .skip)
             let listed = try await client.schedules.list()
             XCTAssertEqual(listed.map(\.id), ["daily"])
             do {
@@ -69,8 +98,9 @@ final class ScheduleClientTests: XCTestCase {
         try await withTestCluster(Invoice()) { cluster, time in
             let schedules = cluster.schedules
             try await schedules.create(
-                "hourly", Invoice.self, "Ada", at: .every(.seconds(3_600)), options: .init(isPaused: true))
-            try await schedules.create("other", Invoice.self, "Bob", at: .init())
+                "hourly", Invoice.self, "Ada", at: .every(.seconds(3_600)), overlap: .skip,
+                options: .init(isPaused: true))
+            try await schedules.create("other", Invoice.self, "Bob", at: .init(), overlap: .skip)
             try await schedules.trigger("hourly")
             try await schedules.backfill(
                 "hourly", Date(timeIntervalSince1970: 3_600)...Date(timeIntervalSince1970: 10_800))
@@ -78,7 +108,7 @@ final class ScheduleClientTests: XCTestCase {
             var seen = try await schedules.describe("hourly")
             XCTAssertEqual([seen.startedCount, seen.waitingCount], [4, 0])
 
-            try await schedules.update("hourly", Invoice.self, "Eve", at: .every(.seconds(86_400)))
+            try await schedules.update("hourly", Invoice.self, "Eve", at: .every(.seconds(86_400)), overlap: .skip)
             try await time.advance(by: .seconds(2 * 86_400))
             try await schedules.pause("hourly", reason: "holiday")
             let paused = try await schedules.list(where: "TemporalSchedulePaused = true")

@@ -1,14 +1,12 @@
 """A worker tells the cluster its app's limits, rates and schedules for as long as it serves. The cluster decides what changes."""
 
 import asyncio
-from datetime import timedelta
 
 from .._errors import CallError, log
 from .._wire import schema as pb
 from .._wire.channel import PASSING_CODES
 from .client import Client
-from .functions import Target
-from .schedules import declared_schedule, store_declared
+from .schedules import store_declared
 
 _RETRY_SECONDS = 1
 # A server may be upgraded, and a role granted.
@@ -18,8 +16,7 @@ _REFUSED_SECONDS = 15
 class Declarations:
     """It works in the background. One group keeps the declarations, and the others have work while that is down."""
 
-    def __init__(self, client: Client, request: pb.DeclareRequest, schedules: list[tuple[Target, str | timedelta]]) -> None:
-        request.schedules.extend(declared_schedule(function, when) for function, when in schedules)
+    def __init__(self, client: Client, request: pb.DeclareRequest) -> None:
         self.client, self.request, self.is_detached = client, request, False
         self.refusal: Exception | None = None
         self.answered = asyncio.Event()

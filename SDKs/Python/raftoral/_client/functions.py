@@ -29,8 +29,8 @@ class Startable(Definition, Generic[P, R_co]):
     """A `Function` or a `BoundMethod`, with the types of its parameters and its result."""
 
     _app: AppFacts
-    # Its schedules skip a time while the previous run is open.
-    _skips_overlap = False
+    # What its schedules do with missed times. None: it cannot be scheduled.
+    _overlap: str | None = None
 
 
 Target = Startable[..., Any]

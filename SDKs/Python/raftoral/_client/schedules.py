@@ -4,13 +4,14 @@ import asyncio
 import re
 import uuid
 from datetime import timedelta
-from typing import Any
+from typing import Any, Literal
 
 from .. import _values as values
 from .._errors import CallError, UsageError, ignoring
 from .._wire import schema as pb
 from .._wire.formats import REFERENCES_HEADER
 from .._wire.messages import duration
+from .._wire.names import LATEST_TIME_HEADER
 from .client import Client
 from .functions import Target, is_own
 from .handle import client_of
@@ -21,6 +22,19 @@ from .writes import REPEAT, Write
 REPLACEMENT_COUNT_MAX = 20
 # The longest random pause grows by this with each try.
 _BACKOFF_SECONDS = 0.05
+Overlap = Literal["wait", "once", "skip"]
+_POLICIES = {
+    "wait": pb.SCHEDULE_OVERLAP_POLICY_BUFFER_ALL,
+    "once": pb.SCHEDULE_OVERLAP_POLICY_BUFFER_ONE,
+    "skip": pb.SCHEDULE_OVERLAP_POLICY_SKIP,
+}
+_CHOICES = 'overlap="wait" for a run for each missed time, "once" for one run with the latest, or "skip" for none'
+
+
+def checked_overlap(name: str, overlap: str | None) -> str | None:
+    if overlap not in (None, *_POLICIES):
+        raise UsageError(f"the option overlap of {name} is {overlap!r}: give {_CHOICES}")
+    return overlap
 
 
 def check_cron(function: Target, when: str | timedelta) -> None:
@@ -44,8 +58,14 @@ def spec_of(when: str | timedelta) -> dict[str, object]:
 
 
 def _schedule(function: Target, when: str | timedelta, action: pb.NewWorkflowExecutionInfo) -> pb.Schedule:
-    overlap = pb.SCHEDULE_OVERLAP_POLICY_SKIP if function._skips_overlap else pb.SCHEDULE_OVERLAP_POLICY_BUFFER_ALL
-    return pb.Schedule(spec=spec_of(when), action={"start_workflow": action}, policies={"overlap_policy": overlap})
+    if function._overlap is None:
+        raise UsageError(
+            f"{function.name} is scheduled, but does not say what becomes of the times that it misses in an outage, or while its "
+            f"previous run is open: give app.{'remote' if function._is_remote else 'function'} the option {_CHOICES}"
+        )
+    if function._overlap != "wait":
+        values.put(None, action.header.fields[LATEST_TIME_HEADER])
+    return pb.Schedule(spec=spec_of(when), action={"start_workflow": action}, policies={"overlap_policy": _POLICIES[function._overlap]})
 
 
 def declared_schedule(function: Target, when: str | timedelta) -> pb.CreateScheduleRequest:
@@ -108,13 +128,14 @@ def _check(function: Target, id: str, when: str | timedelta) -> None:
 
 
 async def set_schedule(client: Client, function: Target, id: str, when: str | timedelta, given: Input) -> "ScheduleHandle":
-    """A schedule that exists keeps its pause and its policies."""
+    """A schedule that exists keeps its pause, and its policies other than the overlap."""
     _check(function, id, when)
     action = pb.NewWorkflowExecutionInfo(
         workflow_id=id, input=given.arguments, workflow_task_timeout=duration(function._app._task_lease), **function._start_fields(given.key)
     )
     if is_own(function):
         values.put(None, action.header.fields[REFERENCES_HEADER])
+    schedule = _schedule(function, when, action)
     await function._app._limits.declare(client)
     with Write("the change of", id, REPEAT, "schedule"):
         for count in range(1, REPLACEMENT_COUNT_MAX + 1):
@@ -122,7 +143,7 @@ async def set_schedule(client: Client, function: Target, id: str, when: str | ti
                 known = None
                 with ignoring("NOT_FOUND"):
                     known = await _describe_own(client, function, id)
-                await _store(client, id, _schedule(function, when, action), known)
+                await _store(client, id, schedule, known)
                 break
             except CallError as error:
                 if count == REPLACEMENT_COUNT_MAX or error.code not in ("ALREADY_EXISTS", "NOT_FOUND", "FAILED_PRECONDITION"):
@@ -136,9 +157,10 @@ async def _store(client: Client, id: str, schedule: pb.Schedule, known: pb.Descr
     if known is None:
         await client.call(pb.CreateSchedule, pb.CreateScheduleRequest(schedule=schedule, **fields))
     else:
+        merged = pb.Schedule(spec=schedule.spec, action=schedule.action, state=known.schedule.state, policies=known.schedule.policies)
+        merged.policies.overlap_policy = schedule.policies.overlap_policy
         # Without the token, the update could undo a pause that came after the read.
-        schedule = pb.Schedule(spec=schedule.spec, action=schedule.action, state=known.schedule.state, policies=known.schedule.policies)
-        await client.call(pb.UpdateSchedule, pb.UpdateScheduleRequest(schedule=schedule, conflict_token=known.conflict_token, **fields))
+        await client.call(pb.UpdateSchedule, pb.UpdateScheduleRequest(schedule=merged, conflict_token=known.conflict_token, **fields))
 
 
 class ScheduleHandle:

@@ -60,6 +60,14 @@ class Context(Calls):
         """The id under which the run was started."""
         return self._run.workflow_id
 
+    @property
+    def scheduled_time(self) -> datetime | None:
+        """The time in UTC for which a schedule has started the run, however late it runs. None: no schedule has started it.
+
+        It stays through `continue_as_new`. A child has none, so pass it as an argument.
+        """
+        return self._run.scheduled_time
+
     @functools.cached_property
     def logger(self) -> logging.LoggerAdapter[logging.Logger]:
         """A logger that is silent during replay. Its records have `workflow_id`."""

@@ -7,7 +7,16 @@ from typing import Any
 from .._errors import Mismatch, RunFailed, StepFailed
 from .._values import ending, error_of, recorded_rules
 from .._wire import schema as pb
-from .._wire.names import DISCARD_PREFIX, MAP_NAME, PAUSE_SOURCE, PROGRESS_MEMO, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL
+from .._wire.names import (
+    DISCARD_PREFIX,
+    MAP_NAME,
+    PAUSE_SOURCE,
+    PROGRESS_MEMO,
+    SCHEDULED_TIME_ATTRIBUTE,
+    STATE_NAME,
+    STREAM_SIGNAL,
+    WAKE_SIGNAL,
+)
 from .context import Context
 from .ids import well_formed
 from .object_ids import is_call_id
@@ -58,7 +67,7 @@ def _inherit(run: Run, attributes: pb.SearchAttributes) -> None:
     for name, payload in attributes.indexed_fields.items():
         if payload.data in (b"", b"null"):
             run.attributes.pop(name, None)
-        elif not name.startswith(_SERVER_ATTRIBUTES):
+        elif name == SCHEDULED_TIME_ATTRIBUTE or not name.startswith(_SERVER_ATTRIBUTES):
             run.attributes[name] = payload
 
 

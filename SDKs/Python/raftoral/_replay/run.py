@@ -12,6 +12,7 @@ from typing import Any
 from .. import _values as values
 from .._errors import UsageError, business_failure, quoting
 from .._values import failure_of, key_attribute, stored_key
+from .._values.attributes import scheduled_time
 from .._wire import schema as pb
 from .._wire.codec import SALT_HEADER, TRACE_HEADER
 from .._wire.formats import FORMAT_HEADERS, has_format_header
@@ -140,6 +141,7 @@ class Run(RunState):
             self.has_timeout |= 0 < (timeout := getattr(started, name)).seconds + timeout.nanos / 1e9 < _ENDLESS_SECONDS
         if started.HasField("search_attributes"):
             self.flow_key = stored_key(started.search_attributes)
+            self.scheduled_time = scheduled_time(started.search_attributes)
         if started.HasField("header") and (fields := started.header.fields):
             if TRACE_HEADER in fields:
                 self.start_header = pb.Header(fields={TRACE_HEADER: fields[TRACE_HEADER]})

@@ -5,6 +5,7 @@ import functools
 import itertools
 import uuid
 from collections.abc import Callable
+from datetime import datetime
 from typing import Any, NoReturn, TypeVar, TypeVarTuple
 
 from .. import _values as values
@@ -66,6 +67,7 @@ class RunState(RunLoop):
     queue: str
     # The progress, which the next run inherits.
     memo: pb.Memo | None = None
+    scheduled_time: datetime | None = None
     is_replaying = False
     # Its worker moves large values to a store.
     has_store = False

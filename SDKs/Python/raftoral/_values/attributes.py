@@ -10,11 +10,12 @@ import math
 import re
 import uuid
 from collections.abc import Iterable, Mapping, Sequence
+from datetime import UTC, datetime
 from typing import Any, TypeAlias
 
 from .._errors import UsageError
 from .._wire import schema as pb
-from .._wire.names import KEY_ATTRIBUTE
+from .._wire.names import KEY_ATTRIBUTE, SCHEDULED_TIME_ATTRIBUTE
 from . import plain
 
 Attributes: TypeAlias = Mapping[str, str | float | bool | uuid.UUID | enum.Enum | Sequence[str | uuid.UUID | enum.Enum]]
@@ -42,6 +43,16 @@ def key_text(key: object, function_name: str) -> str:
 
 def key_attribute(key: str | None) -> dict[str, pb.Payload]:
     return {} if key is None else {KEY_ATTRIBUTE: plain.pack(key).payloads[0]}
+
+
+def scheduled_time(attributes: pb.SearchAttributes) -> datetime | None:
+    """Any client can set the attribute, so it may hold no time."""
+    if SCHEDULED_TIME_ATTRIBUTE not in attributes.indexed_fields:
+        return None
+    try:
+        return datetime.fromisoformat(json.loads(attributes.indexed_fields[SCHEDULED_TIME_ATTRIBUTE].data)).astimezone(UTC)
+    except (TypeError, ValueError, OverflowError):
+        return None
 
 
 def stored_key(attributes: pb.SearchAttributes) -> str | None:

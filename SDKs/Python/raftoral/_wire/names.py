@@ -38,6 +38,10 @@ DEFAULT_ATTEMPTS = 43
 KEYS_HEADER = "raftoral-keys"
 # The header of a plain start with a chosen id. The node puts the namespace's seed into it.
 SEED_HEADER = "raftoral-seed"
+# In the action of a schedule with `skip` or `buffer-one`: a later time replaces one that has not started.
+LATEST_TIME_HEADER = "raftoral-latest-time"
+# The search attribute with the time for which a schedule has started a run.
+SCHEDULED_TIME_ATTRIBUTE = "TemporalScheduledStartTime"
 # The task queue of all Swift workflows.
 SWIFT_QUEUE = "raftoral/functions"
 # The header that carries unread signals to the next run.

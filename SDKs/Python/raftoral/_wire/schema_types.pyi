@@ -2225,6 +2225,23 @@ class Schedule(_Base):
     state: Final[ScheduleState]
     def __init__(self, *, spec: ScheduleSpec | _Fields | None = ..., action: ScheduleAction | _Fields | None = ..., policies: SchedulePolicies | _Fields | None = ..., state: ScheduleState | _Fields | None = ...) -> None: ...
 
+class ScheduleListInfo(_Base):
+    spec: Final[ScheduleSpec]
+    workflow_type: Final[WorkflowType]
+    notes: str
+    paused: bool
+    recent_actions: Final[RepeatedCompositeFieldContainer[ScheduleActionResult]]
+    future_action_times: Final[RepeatedCompositeFieldContainer[Timestamp]]
+    state_size_bytes: int
+    def __init__(self, *, spec: ScheduleSpec | _Fields | None = ..., workflow_type: WorkflowType | _Fields | None = ..., notes: str | None = ..., paused: bool | None = ..., recent_actions: Iterable[ScheduleActionResult | _Fields] | None = ..., future_action_times: Iterable[Timestamp | _Fields] | None = ..., state_size_bytes: int | None = ...) -> None: ...
+
+class ScheduleListEntry(_Base):
+    schedule_id: str
+    memo: Final[Memo]
+    search_attributes: Final[SearchAttributes]
+    info: Final[ScheduleListInfo]
+    def __init__(self, *, schedule_id: str | None = ..., memo: Memo | _Fields | None = ..., search_attributes: SearchAttributes | _Fields | None = ..., info: ScheduleListInfo | _Fields | None = ...) -> None: ...
+
 class RegisterNamespaceRequest(_Base):
     namespace: str
     description: str
@@ -2795,6 +2812,18 @@ class DeleteScheduleRequest(_Base):
 class DeleteScheduleResponse(_Base):
     def __init__(self) -> None: ...
 
+class ListSchedulesRequest(_Base):
+    namespace: str
+    maximum_page_size: int
+    next_page_token: bytes
+    query: str
+    def __init__(self, *, namespace: str | None = ..., maximum_page_size: int | None = ..., next_page_token: bytes | None = ..., query: str | None = ...) -> None: ...
+
+class ListSchedulesResponse(_Base):
+    schedules: Final[RepeatedCompositeFieldContainer[ScheduleListEntry]]
+    next_page_token: bytes
+    def __init__(self, *, schedules: Iterable[ScheduleListEntry | _Fields] | None = ..., next_page_token: bytes | None = ...) -> None: ...
+
 class UpdateWorkflowExecutionRequest(_Base):
     namespace: str
     workflow_execution: Final[WorkflowExecution]
@@ -2904,7 +2933,8 @@ class DeclaredSchedule(_Base):
     time_zone: str
     skips_overlap: bool
     run_key: str
-    def __init__(self, *, workflow_type: str | None = ..., version: int | None = ..., cron: str | None = ..., time_zone: str | None = ..., skips_overlap: bool | None = ..., run_key: str | None = ...) -> None: ...
+    keeps_latest_time: bool
+    def __init__(self, *, workflow_type: str | None = ..., version: int | None = ..., cron: str | None = ..., time_zone: str | None = ..., skips_overlap: bool | None = ..., run_key: str | None = ..., keeps_latest_time: bool | None = ...) -> None: ...
 
 class DeclareResponse(_Base):
     repeat_milliseconds: int
@@ -3205,6 +3235,7 @@ DescribeSchedule: Final[Method[DescribeScheduleRequest, DescribeScheduleResponse
 UpdateSchedule: Final[Method[UpdateScheduleRequest, UpdateScheduleResponse]]
 PatchSchedule: Final[Method[PatchScheduleRequest, PatchScheduleResponse]]
 DeleteSchedule: Final[Method[DeleteScheduleRequest, DeleteScheduleResponse]]
+ListSchedules: Final[Method[ListSchedulesRequest, ListSchedulesResponse]]
 UpdateWorkflowExecution: Final[Method[UpdateWorkflowExecutionRequest, UpdateWorkflowExecutionResponse]]
 PollWorkflowExecutionUpdate: Final[Method[PollWorkflowExecutionUpdateRequest, PollWorkflowExecutionUpdateResponse]]
 RecordWorkerHeartbeat: Final[Method[RecordWorkerHeartbeatRequest, RecordWorkerHeartbeatResponse]]

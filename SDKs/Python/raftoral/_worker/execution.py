@@ -7,6 +7,7 @@ import inspect
 import math
 import threading
 from collections.abc import Awaitable, Callable, Sequence
+from datetime import datetime
 from typing import Any, Literal, NoReturn, Protocol
 
 from .. import _values as values
@@ -96,6 +97,11 @@ class Attempt:
     def workflow_id(self) -> str:
         """The id under which the run was started."""
         return self._execution.step.run.workflow_id
+
+    @property
+    def scheduled_time(self) -> datetime | None:
+        """The time in UTC for which a schedule has started the run. None: no schedule has started it."""
+        return self._execution.step.run.scheduled_time
 
     @property
     def is_aborted(self) -> bool:

@@ -11,6 +11,7 @@ from typing import Any, Protocol
 from .._client.client import Client
 from .._client.declarations import Declarations
 from .._client.functions import AppFacts, Target
+from .._client.schedules import declared_schedule
 from .._errors import CallError, UsageError, log
 from .._replay.definitions import ClassDefinition, Definition
 from .._replay.run import Run
@@ -161,10 +162,13 @@ class Worker:
             if not objects._methods:
                 raise UsageError(f"the class {name} has no methods, so all its calls would fail: import their modules first")
             await self.client.require_objects(name)
+        # The worker of a test declares no schedule, but refuses the same mistakes.
+        schedules = [declared_schedule(self.app._functions[name], when) for name, when in self.app._schedules.items()]
         await self.app._limits.declare(self.client)
-        key, schedules = (self.key, self.app._schedules) if self.is_deployed else ("", {})
+        key = self.key if self.is_deployed else ""
         request = self.app._limits.request(identity=self.client.identity, worker_key=key, step_queues=self.app._step_queues)
-        declarations = Declarations(self.client, request, [(self.app._functions[name], when) for name, when in schedules.items()])
+        request.schedules.extend(schedules if self.is_deployed else ())
+        declarations = Declarations(self.client, request)
         await declarations.wait(_DECLARE_SECONDS_BEFORE)
         keeper = self.steps.keeper
         self.watchdog = Watchdog(keeper.patience, lambda: keeper.is_crowded(len(self.steps.in_threads)), self.finishes.rescue.look)

@@ -8,6 +8,7 @@ import type { ScheduleHandle } from "../runs";
 import { storedKey } from "../wire/attributes";
 import { duration } from "../wire/durations";
 import { REFERENCES_HEADER } from "../wire/formats";
+import { LATEST_TIME_HEADER } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { put } from "../wire/values";
@@ -15,7 +16,18 @@ import { type Client, codeOf, except } from "./client";
 import type { Target } from "./handle";
 import { REPEAT, Write } from "./writes";
 
-export type Overlap = "wait" | "skip";
+const POLICIES = {
+  wait: api.ScheduleOverlapPolicy.BUFFER_ALL,
+  once: api.ScheduleOverlapPolicy.BUFFER_ONE,
+  skip: api.ScheduleOverlapPolicy.SKIP,
+};
+const CHOICES = 'overlap: "wait" for a run for each missed time, "once" for one run with the latest, or "skip" for none';
+export type Overlap = keyof typeof POLICIES;
+
+export function checkOverlap(name: string, overlap: string | undefined): void {
+  if (overlap === undefined || Object.keys(POLICIES).includes(overlap)) return;
+  throw new UsageError(`the option overlap of ${name} is '${overlap}': give ${CHOICES}`);
+}
 
 export interface Declaration {
   scheduleId: string;
@@ -45,19 +57,27 @@ function checkCron(when: string | number, scheduleId: string): void {
 
 function scheduleOf(
   when: string | number,
-  startWorkflow: Init<api.NewWorkflowExecutionInfo>,
-  overlap?: Overlap,
+  start: Init<api.NewWorkflowExecutionInfo>,
+  overlap: Overlap | undefined,
 ): Init<api.Schedule> {
+  if (!overlap) {
+    throw new UsageError(
+      `${start.workflowType?.name} is scheduled, but does not say what becomes of the times that it misses in an outage, or while ` +
+        `its previous run is open: give app.function or app.remote the option ${CHOICES}`,
+    );
+  }
   const spec = /[ @]/.test(String(when))
     ? { cronString: [String(when)] }
     : { interval: [{ interval: duration(when as Duration) }] };
-  const overlapPolicy = overlap === "skip" ? api.ScheduleOverlapPolicy.SKIP : api.ScheduleOverlapPolicy.BUFFER_ALL;
-  return { spec, action: { startWorkflow }, policies: { overlapPolicy } };
+  const header =
+    overlap === "wait" ? start.header : { fields: { ...start.header?.fields, [LATEST_TIME_HEADER]: put(undefined) } };
+  return { spec, action: { startWorkflow: { ...start, header } }, policies: { overlapPolicy: POLICIES[overlap] } };
 }
 
-/** The schedule keeps its pause and its policies. */
+/** The schedule keeps its pause, and its policies other than the overlap. */
 function replaceSchedule(client: Client, id: string, known: api.DescribeScheduleResponse, schedule: Init<api.Schedule>) {
-  const { state, policies } = known.schedule;
+  const { state } = known.schedule;
+  const policies = { ...known.schedule.policies, ...schedule.policies };
   // Without the token, the update could undo a pause that came after the read.
   const request = { scheduleId: id, requestId: randomUUID(), conflictToken: known.conflictToken };
   return client.ask("UpdateSchedule", { ...request, schedule: { ...schedule, state, policies } });

@@ -37,7 +37,7 @@ const TIMEOUT_REMEDY =
 
 type Options = StepOptions & { schema?: Schema<unknown> };
 
-type Call = Exclude<keyof Context, "id" | "logger" | "isReplaying" | "shouldContinueAsNew">;
+type Call = Exclude<keyof Context, "id" | "scheduledTime" | "logger" | "isReplaying" | "shouldContinueAsNew">;
 
 /** The calls that return no promise. Like all others, these belong to a block. */
 const BLOCK_CALLS: Call[] = ["undo", "undoCall", "throwIfCancelled"];
@@ -102,6 +102,11 @@ class RunContext implements Context {
 
   get id(): string {
     return this.#run.workflowId;
+  }
+
+  get scheduledTime(): Date | undefined {
+    const time = this.#run.scheduledMilliseconds;
+    return time === undefined ? undefined : new Date(time);
   }
 
   get logger(): Logger {

@@ -3,7 +3,15 @@
 import { RunFailed, StepFailed } from "../errors";
 import { ending, errorOf } from "../values/failures";
 import { lengthOf } from "../wire/durations";
-import { DISCARD_PREFIX, MAP_NAME, PAUSE_SOURCE, STATE_NAME, STREAM_SIGNAL, WAKE_SIGNAL } from "../wire/names";
+import {
+  DISCARD_PREFIX,
+  MAP_NAME,
+  PAUSE_SOURCE,
+  SCHEDULED_TIME_ATTRIBUTE,
+  STATE_NAME,
+  STREAM_SIGNAL,
+  WAKE_SIGNAL,
+} from "../wire/names";
 import { isCallId } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
@@ -122,7 +130,7 @@ type Handlers = {
 const HANDLERS: Handlers = {
   workflowExecutionStarted(run, event) {
     for (const [name, payload] of Object.entries(event.searchAttributes.indexedFields)) {
-      if (!SERVER_ATTRIBUTES.test(name)) run.attributes[name] = payload;
+      if (name === SCHEDULED_TIME_ATTRIBUTE || !SERVER_ATTRIBUTES.test(name)) run.attributes[name] = payload;
     }
     if (!run.isReplaying) run.checkEncoded(event.input, "the input", "cancel the run and start it with the codec");
     inheritProgress(run, event.memo);

@@ -4,7 +4,7 @@ import { Cancelled, Failed, intended, stallingAs, Unfit, UsageError } from "../e
 import { printable } from "../text";
 import type { Context } from "../types";
 import { failureOf } from "../values/failures";
-import { keyAttribute, storedKey } from "../wire/attributes";
+import { keyAttribute, scheduledTime, storedKey } from "../wire/attributes";
 import { SALT_HEADER, TRACE_HEADER } from "../wire/codec";
 import { lengthOf } from "../wire/durations";
 import { FORMAT_HEADERS } from "../wire/formats";
@@ -92,6 +92,7 @@ export class Run extends RunState {
     this.name = started.workflowType.name;
     this.queue = started.taskQueue.name;
     this.flowKey = storedKey(started.searchAttributes);
+    this.scheduledMilliseconds = scheduledTime(started.searchAttributes);
     this.startTrace = trace;
     // A worker that traces has set that of the run's own span.
     if (trace) this.header ??= { fields: { [TRACE_HEADER]: trace } };

@@ -49,6 +49,8 @@ export abstract class RunState extends Scheduler implements Owner, Pins {
   header?: api.Header;
   /** What limits count it by. Its start has stored it. */
   flowKey?: string;
+  /** The time for which a schedule has started it. */
+  scheduledMilliseconds?: number;
   /** The progress, which the next run inherits. */
   memo?: api.Memo;
   /** The history format and the strictness with which the run began. */

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { inspect } from "node:util";
 import { UsageError } from "../errors";
 import type { Attributes } from "../runs";
-import { KEY_ATTRIBUTE } from "./names";
+import { KEY_ATTRIBUTE, SCHEDULED_TIME_ATTRIBUTE } from "./names";
 import type { Payload, SearchAttributes } from "./schema";
 import { put } from "./values";
 
@@ -43,6 +43,16 @@ export function keyText(key: unknown, functionName: string): string {
 
 export function keyAttribute(key: string | undefined): Record<string, Payload> {
   return key === undefined ? {} : { [KEY_ATTRIBUTE]: put(key) };
+}
+
+/** In milliseconds since 1970. Any client can set the attribute, so it may hold no time. */
+export function scheduledTime(attributes: SearchAttributes): number | undefined {
+  const payload = attributes.indexedFields[SCHEDULED_TIME_ATTRIBUTE];
+  try {
+    return payload && (Date.parse(JSON.parse(payload.data.toString())) || undefined);
+  } catch {
+    return undefined;
+  }
 }
 
 /** Any client can set the attribute, so it may hold no key. */

@@ -38,6 +38,10 @@ export const DEFAULT_ATTEMPTS = 43;
 export const KEYS_HEADER = "raftoral-keys";
 /** The header of a plain start with a chosen id. The node puts the namespace's seed into it. */
 export const SEED_HEADER = "raftoral-seed";
+/** In the action of a schedule with `skip` or `buffer-one`: a later time replaces one that has not started. */
+export const LATEST_TIME_HEADER = "raftoral-latest-time";
+/** The search attribute with the time for which a schedule has started a run. */
+export const SCHEDULED_TIME_ATTRIBUTE = "TemporalScheduledStartTime";
 /** The task queue of all Swift workflows. */
 export const SWIFT_QUEUE = "raftoral/functions";
 /** The header that carries unread signals to the next run. */

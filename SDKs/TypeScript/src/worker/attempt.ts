@@ -63,6 +63,11 @@ export class StepAttempt implements Attempt {
     return this.#step.run.workflowId;
   }
 
+  get scheduledTime(): Date | undefined {
+    const time = this.#step.run.scheduledMilliseconds;
+    return time === undefined ? undefined : new Date(time);
+  }
+
   get signal(): AbortSignal {
     return this.#execution.controller().signal;
   }

@@ -122,8 +122,10 @@ export class Worker implements Host {
   /** Calls `serves` before the first step can begin. */
   async start(serves: () => void): Promise<void> {
     for (const name of this.app.classes.keys()) await this.client.requireObjects(name, CONNECT_MILLISECONDS);
+    // The worker of a test declares no schedule, but refuses the same mistakes.
+    const declared = [...this.app.definitions.values()].flatMap((one) => one.declaration() ?? []);
+    const schedules = this.isDeployed ? declared : [];
     await this.app.limits.declare(this.client);
-    const schedules = this.isDeployed ? [...this.app.definitions.values()].flatMap((one) => one.declaration() ?? []) : [];
     const sender = { workerKey: this.isDeployed ? this.key : "", stepQueues: [...this.app.stepQueues] };
     const declarations = new Declarations(this.client, { ...this.app.limits.request(), ...sender, schedules });
     this.declarations = declarations;

@@ -40,6 +40,10 @@ package enum SDKName {
     package static let keysHeader = "raftoral-keys"
     /// The header of a plain start with a chosen id. The node puts the namespace's seed into it.
     package static let seedHeader = "raftoral-seed"
+    /// In the action of a schedule with `skip` or `buffer-one`: a later time replaces one that has not started.
+    package static let latestTimeHeader = "raftoral-latest-time"
+    /// The search attribute with the time for which a schedule has started a run.
+    package static let scheduledTimeAttribute = "TemporalScheduledStartTime"
     /// The task queue of all Swift workflows.
     package static let swiftQueue = "raftoral/functions"
     /// The header that carries unread signals to the next run.

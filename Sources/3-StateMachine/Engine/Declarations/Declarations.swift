@@ -5,6 +5,9 @@ import RaftoralEngineMessages
 extension Declaration {
     /// The names and values of the limits, rates and schedules that the apps of one namespace declare.
     static let byteCountMax = 512 << 10
+    /// Schedules of one namespace that deploys have removed while they were paused, and whose pauses it remembers. With a further
+    /// one, it forgets the oldest.
+    static let removedPauseCountMax = 2_000
 
     package static func name(ofSchedule id: String) -> String { "schedule/\(id)" }
 
@@ -50,6 +53,25 @@ extension ExecutionMachine {
     }
 }
 
+extension ExecutionMachine {
+    /// What a declaration keeps of the pause of a schedule that is about to be removed. Empty: it has none.
+    fileprivate func keptPauseNotes(ofSchedule id: String) -> String {
+        guard rules.remembersPauses, let notes = scheduler?.pauseNotes(ofSchedule: id, in: scope.number) else {
+            return ""
+        }
+        return notes.isEmpty ? "paused" : notes.shortened(to: 200)
+    }
+
+    fileprivate func forgetExcessPause(at index: LogIndex) {
+        let paused = scope.record.declarations.filter { !$0.pauseNotes.isEmpty }
+        guard paused.count > Declaration.removedPauseCountMax,
+            var oldest = paused.min(by: { $0.revision < $1.revision })
+        else { return }
+        oldest.pauseNotes = ""
+        keep(oldest, isForgotten: oldest.app.isEmpty, at: index)
+    }
+}
+
 extension ExecutionCommand.ConfigureQueue {
     /// The limits and rates that the command sets or removes.
     var declarations: [(name: String, isSet: Bool)] {
@@ -82,9 +104,15 @@ extension ExecutionCommand.ChangeDeclaration: RunlessCommand {
                         + "\(Declaration.byteCountMax) bytes. Remove some from the code, or use another namespace")
             }
         }
+        var kept = declaration
+        kept.pauseNotes = deletion.map { engine.keptPauseNotes(ofSchedule: $0.scheduleID) } ?? ""
         if let configure {
             _ = try configure.apply(in: engine, &change)
-        } else if let create {
+        } else if var create {
+            if let notes = old?.pauseNotes, !notes.isEmpty {
+                create.state.paused = true
+                create.state.notes = notes
+            }
             _ = try create.apply(in: engine, &change)
         } else if let update {
             _ = try update.apply(in: engine, &change)
@@ -92,7 +120,8 @@ extension ExecutionCommand.ChangeDeclaration: RunlessCommand {
             _ = try deletion.apply(in: engine, &change)
         }
         // This also replaces the override that the inner command has noted.
-        engine.keep(declaration, isForgotten: declaration.app.isEmpty, at: change.index)
+        engine.keep(kept, isForgotten: kept.app.isEmpty && kept.pauseNotes.isEmpty, at: change.index)
+        if !kept.pauseNotes.isEmpty { engine.forgetExcessPause(at: change.index) }
         return .done
     }
 }

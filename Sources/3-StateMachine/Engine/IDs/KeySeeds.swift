@@ -34,7 +34,7 @@ extension RunStarts {
         let request = start.request
         // A schedule asks by an empty text, and never for a trigger or a backfill. Its times may all have one workflow id.
         if HeaderFields(request.header)[SDKName.seedHeader] == "\"\"", let schedule = request.scheduleID,
-            let time = request.searchAttributes?.indexedFields["TemporalScheduledStartTime"]?.data
+            let time = request.searchAttributes?.indexedFields[SDKName.scheduledTimeAttribute]?.data
         {
             return engine.scope.record.keySeed.map {
                 uuid(from: "\($0) \(String(decoding: time, as: UTF8.self)) \(schedule)")

@@ -16,6 +16,8 @@ package protocol Scheduler: AnyObject {
     /// One of the two has happened in another shard.
     func didHear(_ report: ScheduleReport, in namespace: Namespace.Number, at milliseconds: Int64)
     func didDelete(_ namespace: Namespace)
+    /// Why the schedule is paused. Nil: it is active, or does not exist.
+    func pauseNotes(ofSchedule id: String, in namespace: Namespace.Number) -> String?
     /// No present schedule acts until its release. A rewind has gone back to this time.
     func hold(since milliseconds: Int64)
     /// - Parameter skipped: the schedules that were held skip their times up to this one.

@@ -81,6 +81,7 @@ package struct SwiftPart: RunPart {
             begun.followsContract = asked.followsContract
             begun.storesAttempts = asked.storesAttempts
             begun.objects = objects(of: start)
+            begun.scheduledMilliseconds = run.request.scheduledMilliseconds
             begun.unexecutedEpoch = asked.unexecutedEpoch
             begun.epoch = asked.epoch
             begun.stalled = asked.stalled

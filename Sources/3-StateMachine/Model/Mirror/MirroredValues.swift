@@ -13,6 +13,7 @@ extension RunBeginning {
                 MirroredOrigin(
                     name: $0.name, end: $0.end, keyNumbers: $0.keyNumbers.ordered(), keepsListed: $0.keepsListed)
             }, objects: run.objects, storesAttempts: run.storesAttempts)
+        scheduledMilliseconds = run.scheduledMilliseconds
     }
 }
 
@@ -36,6 +37,7 @@ extension WorkflowRun {
                 input: beginning.input, requestID: beginning.requestID, trace: beginning.trace),
             ApplyContext(group: id.group, index: id.index, timeMilliseconds: beginning.startedMilliseconds))
         uuid = beginning.uuid
+        scheduledMilliseconds = beginning.scheduledMilliseconds
         hasUniqueKeys = beginning.hasUniqueKeys
         namesCalls = beginning.namesCalls
         followsContract = beginning.followsContract

@@ -3,6 +3,7 @@ import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralModel
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 /// A limit, a rate or a schedule with its value. Values are compared as text, which is empty for none.
@@ -147,9 +148,10 @@ extension DeclaredSchedule {
             workflowID: id, workflowType: .init(name: type), taskQueue: .init(name: Execution.functionQueue),
             input: Payload.null.list)
         if !runKey.isEmpty { action.searchAttributes.setRunKey(Temporal.Payload(runKey: runKey)) }
+        if keepsLatestTime { action.header = [UInt8]().setting(header: SDKName.latestTimeHeader) }
         let schedule = Temporal.Schedule(
             spec: .init(cronString: [cron], timezoneName: timeZone), action: .init(startWorkflow: action),
-            policies: .init(overlapPolicy: skipsOverlap ? .skip : .bufferAll))
+            policies: .init(overlapPolicy: skipsOverlap ? .skip : keepsLatestTime ? .bufferOne : .bufferAll))
         return .init(scheduleID: id, schedule: schedule)
     }
 }

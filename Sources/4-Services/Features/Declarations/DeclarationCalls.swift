@@ -146,7 +146,8 @@ package final class DeclarationCalls: FeatureCalls {
             if inForce != value { differences.append("\(subject.difference(between: inForce, and: value)): \(cause)") }
         }
         if inForce.isEmpty, !value.isEmpty, !old.isOverridden {
-            return (subject.change(new, in: namespace, schedules), subject.news(from: inForce))
+            let pause = old.pauseNotes.isEmpty ? "" : ", and is paused, as it was when it was removed"
+            return (subject.change(new, in: namespace, schedules), subject.news(from: inForce) + pause)
         }
         guard old.app.isEmpty || old.app.isExactly(request.app) else {
             note(

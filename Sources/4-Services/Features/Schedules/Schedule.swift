@@ -29,11 +29,14 @@ struct Schedule: Equatable, Sendable {
             32 * (progress.buffer.count + progress.backfills.count + progress.pauses.count) + 8
             * progress.requestHashes.count
         let texts = id.utf8.count + progress.state.notes.utf8.count
-        return Self.overheadByteCount + storedDefinition.count + outcome.byteCount + runs + lists + texts
+        let ranges = progress.ranges.reduce(0) { $0 + 32 + ($1.spec?.encoded().count ?? 0) }
+        return Self.overheadByteCount + storedDefinition.count + outcome.byteCount + runs + lists + texts + ranges
     }
 
-    func times(_ spec: Temporal.ScheduleSpec, _ zones: TimeZones, _ rules: Rules) -> ScheduleTimes {
-        ScheduleTimes(spec, zones: zones, rules: rules, name: "\(namespace)/\(id)")
+    func times(_ definition: ScheduleDefinition, _ zones: TimeZones, _ rules: Rules) -> ScheduleTimes {
+        var times = ScheduleTimes(definition.spec, zones: zones, rules: rules, name: "\(namespace)/\(id)")
+        times.keepsLatest = definition.keepsLatestTime(with: progress.policies, rules)
+        return times
     }
 
     /// The workflow that an entry has to name for the next operation. Without one it is the running one, which is then looked at.
@@ -48,7 +51,7 @@ struct Schedule: Equatable, Sendable {
     func nextTarget(at now: Int64, _ definition: ScheduleDefinition, _ zones: TimeZones, _ rules: Rules, capacity: Int)
         -> String
     {
-        var (copy, times) = (self, times(definition.spec, zones, rules))
+        var (copy, times) = (self, times(definition, zones, rules))
         _ = copy.progress.collect(at: now, &times, capacity: capacity)
         return copy.target(definition)
     }
@@ -83,10 +86,10 @@ struct Schedule: Equatable, Sendable {
     func identity(in namespace: String) -> String { ScheduleOrder.identity(of: id, in: namespace) }
 
     /// - Parameter now: in milliseconds.
-    func futureTimes(_ spec: Temporal.ScheduleSpec, _ zones: TimeZones, _ rules: Rules, at now: Int64, count: Int)
+    func futureTimes(_ definition: ScheduleDefinition, _ zones: TimeZones, _ rules: Rules, at now: Int64, count: Int)
         -> [Temporal.Timestamp]
     {
-        var times = times(spec, zones, rules)
+        var times = times(definition, zones, rules)
         let left = progress.state.limitedActions ? Int(clamping: progress.state.remainingActions) : count
         guard progress.isActive else { return times.list(after: now / 1_000, count: min(count, left)).times }
         var (found, cursor): ([Temporal.Timestamp], Int64) = ([], progress.cursorSeconds)
@@ -117,7 +120,7 @@ extension Temporal.StartWorkflowExecutionRequest {
     mutating func addAttributes(scheduleID: String, nominalSeconds: Int64) {
         var attributes = searchAttributes ?? .init()
         attributes.indexedFields[Self.scheduleAttribute] = .init(text: scheduleID, type: "Keyword")
-        attributes.indexedFields["TemporalScheduledStartTime"] = .init(
+        attributes.indexedFields[SDKName.scheduledTimeAttribute] = .init(
             text: CivilDate.text(seconds: nominalSeconds), type: "Datetime")
         searchAttributes = attributes
     }

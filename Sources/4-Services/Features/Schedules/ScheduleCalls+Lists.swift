@@ -59,7 +59,7 @@ extension ScheduleCalls {
         let info = Temporal.ScheduleListInfo(
             spec: definition.spec, workflowType: definition.action.workflowType, notes: progress.state.notes,
             paused: progress.state.paused, recentActions: progress.recent.suffix(listedActionCount),
-            futureActionTimes: schedule.futureTimes(definition.spec, zones, rules, at: now, count: listedActionCount))
+            futureActionTimes: schedule.futureTimes(definition, zones, rules, at: now, count: listedActionCount))
         return .init(
             scheduleID: schedule.id, memo: definition.memo ?? .init(), searchAttributes: definition.shownAttributes,
             info: info)

@@ -236,7 +236,7 @@ struct ScheduleCalls {
                     ?? [],
                 recentActions: progress.recent,
                 futureActionTimes: schedule.futureTimes(
-                    definition.spec, engine.zones, engine.rules, at: milliseconds, count: Self.futureCount),
+                    definition, engine.zones, engine.rules, at: milliseconds, count: Self.futureCount),
                 createTime: .init(milliseconds: progress.createdMilliseconds),
                 updateTime: progress.updatedMilliseconds > 0 ? .init(milliseconds: progress.updatedMilliseconds) : nil)
             let whole = Temporal.Schedule(
@@ -258,7 +258,7 @@ struct ScheduleCalls {
             let (zones, rules) = (engine.zones, engine.rules)
             workflows.runs.scan(for: call, of: engine.namespaces[request.namespaceName]?.number) {
                 _ throws(StorageError) -> [Temporal.Timestamp]? in
-                var times = schedule.times(schedule.definition.spec, zones, rules)
+                var times = schedule.times(schedule.definition, zones, rules)
                 times.leftStepCount *= 200
                 let found = times.list(after: start, through: end, count: Self.matchingTimeCountMax)
                 return found.isComplete ? found.times : nil

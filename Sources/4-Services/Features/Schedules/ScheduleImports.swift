@@ -79,10 +79,7 @@ extension ScheduleProgress {
         while leftCount > 0, nextMilliseconds > 0, nextMilliseconds <= now, times.leftStepCount > 0 {
             if nextSeconds > 0 {
                 leftCount -= 1
-                admit(
-                    .init(
-                        nominalSeconds: nextSeconds, dueMilliseconds: nextMilliseconds, overlap: policies.overlapPolicy),
-                    capacity: Self.bufferedCountMax)
+                admitNextTime(times, capacity: Self.bufferedCountMax)
             }
             seek(after: max(cursorSeconds, nextSeconds), &times)
         }
@@ -141,7 +138,7 @@ extension Schedules {
         progress.recent.removeAll { isWatched($0.startWorkflowResult?.runID ?? "", byOtherThan: old) }
         if let run = progress.running, isWatched(run.firstRunID, byOtherThan: old) { progress.running = nil }
         if !progress.state.paused {
-            var times = old.times(old.definition.spec, engine.zones, rules)
+            var times = old.times(old.definition, engine.zones, rules)
             progress.pauses = []
             progress.seek(after: Temporal.Timestamp(seconds: moved.cursorSeconds).scheduleSeconds, &times)
             if rules.handsOverSchedules { progress.takeWaiting(moved.waitingCount, &times, at: entry.milliseconds) }

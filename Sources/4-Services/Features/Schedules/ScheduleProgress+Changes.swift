@@ -48,10 +48,13 @@ extension ScheduleProgress {
         collectScheduled(at: now, &times, capacity: capacity, startingCount: Self.collectedCountMax)
         state.paused = wasPaused
         collectBackfills(&times, capacity: capacity, countMax: Self.collectedCountMax)
-        if var changed { try replace(&times, by: &changed, at: now, capacity: capacity) }
+        if var changed {
+            try replace(&times, by: &changed, at: now, capacity: capacity)
+            keepInRanges(times.spec)
+        }
         (policies, state) = (update.policies, update.state)
         if state.paused, !wasPaused { pausedMilliseconds = now }
-        followOverlapPolicy()
+        followOverlapPolicy(keepsLatest: update.definition.keepsLatestTime(with: policies, times.rules))
     }
 
     /// Takes the overdue old times into the buffer. Drops the others that have come, except one that waits for its jitter and still matches.
@@ -71,10 +74,7 @@ extension ScheduleProgress {
                 now - nextMilliseconds <= policies.catchupWindow.milliseconds
             {
                 let dropped = droppedCount
-                admit(
-                    .init(
-                        nominalSeconds: nextSeconds, dueMilliseconds: nextMilliseconds, overlap: policies.overlapPolicy),
-                    capacity: capacity)
+                admitNextTime(old, capacity: capacity)
                 guard droppedCount == dropped else { throw refusal }
                 old.takenCount += 1
             } else if nextSeconds > 0 {
@@ -89,7 +89,8 @@ extension ScheduleProgress {
     }
 
     /// Admits again what waits under an earlier policy of the schedule.
-    private mutating func followOverlapPolicy() {
+    private mutating func followOverlapPolicy(keepsLatest: Bool) {
+        if let last = dissolveRanges() { buffer.append(last) }
         let (policy, waiting) = (policies.overlapPolicy, buffer)
         for place in backfills.indices where backfills[place].followsPolicy { backfills[place].overlap = policy }
         buffer = []
@@ -97,7 +98,7 @@ extension ScheduleProgress {
             if action.overlap != policy, !action.isManual || action.followsPolicy {
                 reached("a schedule's update changes the policy of a waiting action")
                 action.overlap = policy
-                admit(action, capacity: .max)
+                admit(action, capacity: .max, keepsLatest: keepsLatest)
             } else {
                 buffer.append(action)
             }

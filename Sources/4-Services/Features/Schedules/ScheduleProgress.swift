@@ -14,7 +14,8 @@ extension ScheduleProgress {
         case terminate(ScheduledRun)
     }
 
-    /// Actions of one schedule that wait for a run to end. Further ones are dropped, and counted.
+    /// Actions of one schedule that wait in its buffer for a run to end. Further times wait as ranges, and further triggers are
+    /// refused.
     static let bufferedCountMax = 1_000
     /// Unfinished backfills of one schedule.
     static let backfillCountMax = 100
@@ -58,7 +59,7 @@ extension ScheduleProgress {
 
     /// From when on `collect` has something to do, if no action leaves the buffer.
     var nextCollectionMilliseconds: Int64? {
-        if nextBackfill != nil { return 0 }
+        if nextBackfill != nil || needsRefill { return 0 }
         return isActive && nextMilliseconds > 0 && takesTimes(startingCount: 1) ? nextMilliseconds : nil
     }
 
@@ -77,8 +78,9 @@ extension ScheduleProgress {
         if !rules.accountsForTimes {
             if !isActive { buffer.removeAll { !$0.isManual && !$0.isRestored } }
         } else if isSpent {
-            droppedCount += Int64(buffer.count { !$0.isManual })
+            droppedCount += Int64(buffer.count { !$0.isManual }) + rangedCount
             buffer.removeAll { !$0.isManual }
+            ranges = []
         }
         if !isActive || nextMilliseconds == 0 && buffer.isEmpty { unblock() }
         if !state.paused {
@@ -88,7 +90,7 @@ extension ScheduleProgress {
         }
         let soonest = max(1, now + (rests ? Self.restMilliseconds : 0))
         if running == nil { remote?.missingMilliseconds = 0 }
-        if operation != nil || nextBackfill != nil {
+        if operation != nil || nextBackfill != nil || needsRefill {
             dueMilliseconds = soonest
         } else if order != nil {
             dueMilliseconds = nextCollectionMilliseconds.map { max($0, soonest) } ?? 0
@@ -120,7 +122,8 @@ extension ScheduleProgress {
     /// - Parameter capacity: of the buffer.
     /// - Parameter startingCount: of the actions that may overlap. Further ones wait behind the cursor, where none is dropped.
     mutating func collect(at now: Int64, _ times: inout ScheduleTimes, capacity: Int, startingCount: Int = 1) -> Bool {
-        var count = collectScheduled(at: now, &times, capacity: capacity, startingCount: startingCount)
+        var count = refill(&times)
+        count += collectScheduled(at: now, &times, capacity: capacity, startingCount: startingCount)
         count += collectBackfills(&times, capacity: capacity, countMax: Self.collectedCountMax - count)
         return count > 0 || times.leftStepCount > 0
     }
@@ -141,13 +144,12 @@ extension ScheduleProgress {
                     missedCount += 1
                 } else {
                     if times.rules.accountsForTimes { countAsBlocked(at: now) }
-                    admit(
-                        .init(
-                            nominalSeconds: nextSeconds, dueMilliseconds: nextMilliseconds,
-                            overlap: policies.overlapPolicy), capacity: capacity)
+                    admitNextTime(times, capacity: capacity)
                 }
             }
             seek(after: max(cursorSeconds, nextSeconds), &times)
+            // An outage may have more times than this entry takes, and none but its last may start.
+            if times.keepsLatest, nextSeconds > 0, nextMilliseconds <= now { skipOvertakenTimes() }
         }
         times.takenCount += Int64(count)
         return count
@@ -185,7 +187,12 @@ extension ScheduleProgress {
     mutating func unblock() { (blockedCount, blockedMilliseconds) = (0, 0) }
 
     /// Applies the overlap policy. An action that is about to start counts as running.
-    mutating func admit(_ action: BufferedAction, capacity: Int) {
+    /// - Parameter keepsLatest: the schedule's own time replaces those that wait.
+    mutating func admit(_ action: BufferedAction, capacity: Int, keepsLatest: Bool = false) {
+        if keepsLatest, !action.isManual {
+            skipOvertakenTimes()
+            if action.overlap == .bufferOne { return buffer.append(action) }
+        }
         switch action.overlap {
         // It leaves with the next entry.
         case .allowAll where !action.isManual: return buffer.append(action)

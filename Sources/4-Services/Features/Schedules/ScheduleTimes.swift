@@ -18,7 +18,11 @@ struct ScheduleTimes {
     var leftStepCount = stepCountMax
     /// The times and triggers that the entry has taken. The schedule has to account for each.
     var takenCount: Int64 = 0
+    /// Whether a later time replaces one that has not started.
+    var keepsLatest = false
     let rules: Rules
+    let spec: Temporal.ScheduleSpec
+    private let zones: TimeZones
     private let calendars: [CalendarPattern]
     /// What each calendar has answered last.
     private var found: [(from: Int64, time: Int64)]
@@ -32,6 +36,8 @@ struct ScheduleTimes {
     /// - Parameter name: makes the jitter differ from that of other schedules.
     init(_ spec: Temporal.ScheduleSpec, zones: TimeZones, rules: Rules = .newest, name: String = "") {
         self.rules = rules
+        self.spec = spec
+        self.zones = zones
         calendars = spec.structuredCalendar.map(CalendarPattern.init)
         found = Array(repeating: (.max, .max), count: calendars.count)
         intervals = spec.interval.map { (max(1, $0.interval?.wholeSeconds ?? 0), $0.phase?.wholeSeconds ?? 0) }
@@ -41,6 +47,14 @@ struct ScheduleTimes {
         lastSeconds = spec.endTime?.scheduleSeconds ?? TimeZoneRules.endSeconds - 1
         jitterMilliseconds = spec.jitter.milliseconds
         hash.add(name)
+    }
+
+    /// The times that the same schedule has with another specification, within the steps that are left.
+    func replacingSpec(_ spec: Temporal.ScheduleSpec) -> ScheduleTimes {
+        var other = ScheduleTimes(spec, zones: zones, rules: rules)
+        other.hash = hash
+        other.leftStepCount = leftStepCount
+        return other
     }
 
     /// Each call gets further than `cursor`, even without steps left.

@@ -77,11 +77,9 @@ extension Schedule {
         let obstacle = progress.operation == nil ? "its workflow id is taken" : "a quota or a limit refuses new runs"
         let silence = progress.order.map { "the group of workflow \($0.content.workflowID) has not answered" }
         let reason = progress.running.map { "workflow \($0.workflowID) has not ended" } ?? silence ?? obstacle
-        let isFull = progress.buffer.count >= ScheduleProgress.bufferedCountMax
-        let loss = isFull ? ". \(progress.buffer.count) wait, and further ones are dropped: backfill those later" : ""
         return ScheduleTrouble(
             namespace: namespace, scheduleID: id, cause: cause, sinceMilliseconds: progress.blockedMilliseconds,
-            detail: "its last \(progress.blockedCount) times have started nothing, because \(reason)\(loss)",
+            detail: "its last \(progress.blockedCount) times have started nothing, because \(reason)",
             workflowID: progress.running?.workflowID ?? "")
     }
 }

@@ -25,7 +25,7 @@ extension Schedules: Scheduler {
             guard schedule.progress.remember(patch.requestID) else { return }
             try requireHandover(of: schedule, entry)
             if isOverfull { try requireRoom(for: patch.patch.backfillRequest.count) }
-            var times = schedule.times(schedule.definition.spec, engine.zones, rules)
+            var times = schedule.times(schedule.definition, engine.zones, rules)
             try schedule.progress.apply(patch.patch, at: entry.milliseconds, &times, capacity: bufferCapacity)
             schedule.progress.settle(at: entry.milliseconds, rules)
             save(schedule, takenCount: times.takenCount)
@@ -41,6 +41,11 @@ extension Schedules: Scheduler {
     func find(_ id: String, _ entry: ScheduleEntry) throws(ExecutionRejection) -> Schedule {
         guard let schedule = self[id, in: entry.namespace.number] else { throw .notFound(Self.absence(of: id)) }
         return schedule
+    }
+
+    package func pauseNotes(ofSchedule id: String, in namespace: Namespace.Number) -> String? {
+        guard let state = self[id, in: namespace]?.progress.state, state.paused else { return nil }
+        return state.notes
     }
 
     static func absence(of id: String) -> String { "schedule not found for ID: \(id)" }
@@ -64,7 +69,7 @@ extension Schedules: Scheduler {
                 createdMilliseconds: now))
         try requireRoom(for: schedule.byteCount)
         _ = schedule.progress.remember(creation.requestID)
-        var times = schedule.times(definition.spec, engine.zones, rules)
+        var times = schedule.times(definition, engine.zones, rules)
         schedule.progress.seek(after: now / 1_000, &times)
         if let patch = creation.patch { try schedule.progress.apply(patch, at: now, &times, capacity: bufferCapacity) }
         schedule.progress.settle(at: now, rules)
@@ -90,15 +95,15 @@ extension Schedules: Scheduler {
         let stored = definition.encoded()
         try requireRoom(for: stored.count - schedule.storedDefinition.count)
 
-        var times = schedule.times(old.spec, engine.zones, rules)
+        var times = schedule.times(old, engine.zones, rules)
         if rules.accountsForTimes {
-            let changed = definition.spec == old.spec ? nil : schedule.times(definition.spec, engine.zones, rules)
+            let changed = definition.spec == old.spec ? nil : schedule.times(definition, engine.zones, rules)
             try progress.apply(update, at: now, &times, changingTo: changed, capacity: bufferCapacity)
         } else {
             _ = progress.collect(
                 at: now, &times, capacity: bufferCapacity, startingCount: ScheduleProgress.collectedCountMax)
             let waiting = progress.isActive ? progress.nextSeconds : 0
-            times = schedule.times(definition.spec, engine.zones, rules)
+            times = schedule.times(definition, engine.zones, rules)
             let keepsWaiting = waiting > 0 && waiting <= now / 1_000 && times.next(after: waiting - 1) == .at(waiting)
             progress.seek(after: keepsWaiting ? waiting - 1 : now / 1_000, &times)
             (progress.policies, progress.state) = (update.policies, update.state)
@@ -150,7 +155,7 @@ extension Schedules: Scheduler {
         {
             schedule.progress.running = nil
         }
-        var times = schedule.times(definition.spec, engine.zones, rules)
+        var times = schedule.times(definition, engine.zones, rules)
         var rests = !schedule.progress.collect(at: now, &times, capacity: bufferCapacity)
         var ending: ExecutionCommand?
         let isNamed = !advance.workflowID.isEmpty && schedule.target(definition).isExactly(advance.workflowID)

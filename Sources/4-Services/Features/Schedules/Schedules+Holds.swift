@@ -21,7 +21,7 @@ extension Schedules {
             schedule.progress.restoredMilliseconds = 0
             var count = 0
             if skipped > 0, leftCount > 0, let zones = engine?.zones {
-                var times = schedule.times(schedule.definition.spec, zones, rules)
+                var times = schedule.times(schedule.definition, zones, rules)
                 count = schedule.progress.countTimes(through: skipped / 1_000, &times, countMax: leftCount)
                 leftCount -= count
             }
@@ -54,6 +54,7 @@ extension ScheduleProgress {
         let count = buffer.count
         buffer.removeAll { !$0.isManual && $0.nominalSeconds <= seconds }
         skippedCount += Int64(count - buffer.count)
+        for index in ranges.indices { ranges[index].afterSeconds = max(ranges[index].afterSeconds, seconds) }
         guard hasTime(through: seconds) else { return }
         // It finds its next time in an entry of its own.
         (cursorSeconds, nextSeconds, nextMilliseconds) = (seconds, 0, max(1, now))

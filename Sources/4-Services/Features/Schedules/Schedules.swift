@@ -118,8 +118,8 @@ package final class Schedules: Feature {
         watchers[Chain(namespace: schedule.namespace, firstRunID: firstRunID)].map { $0 != schedule.number } ?? false
     }
 
-    /// What grows on its own may exceed the limit by a quarter. Then a schedule keeps one waiting and one recent action, and no
-    /// result.
+    /// What grows on its own may exceed the limit by a quarter. Then a schedule keeps one action in its buffer, one recent
+    /// action, and no result.
     var isOverfull: Bool { byteCount > byteCountLimit + byteCountLimit / 4 }
     var bufferCapacity: Int { isOverfull ? 1 : ScheduleProgress.bufferedCountMax }
 

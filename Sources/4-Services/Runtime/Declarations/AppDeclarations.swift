@@ -55,6 +55,7 @@ struct AppDeclarations: Sendable {
     private mutating func schedule<W: Workflow>(of _: W.Type) -> DeclaredSchedule? {
         let type = W.workflowType
         var declared = DeclaredSchedule(type: type, version: W.version, skipsOverlap: W.schedule.overlap == .skip)
+        declared.keepsLatestTime = W.schedule.overlap != .wait
         switch W.schedule.times {
         case .never: return nil
         case .cron(let text, let timeZone):

@@ -87,14 +87,16 @@ public struct StepQueue: Equatable, Sendable {
 /// When the cluster starts a workflow that has no input. The id of the schedule is the app, a slash and the workflow's type.
 ///
 /// ```swift
-/// static let schedule = WorkflowSchedule.cron("0 9 * * *", timeZone: "Europe/Berlin")
+/// static let schedule = WorkflowSchedule.cron("0 9 * * *", timeZone: "Europe/Berlin", overlap: .wait)
 /// ```
 public struct WorkflowSchedule: Equatable, Sendable {
-    /// What becomes of a time while the previous run is open.
+    /// What becomes of missed times: those of an outage, and those that come while the previous run is open.
     public enum Overlap: Sendable {
-        /// It waits, so each time gets its run.
+        /// Each gets its run, one after the other. This suits billing.
         case wait
-        /// It is left out, which suits a workflow that only polls.
+        /// The latest one gets a run. This suits a workflow that brings something up to date.
+        case once
+        /// None gets a run. This suits a workflow that only polls.
         case skip
     }
 
@@ -110,12 +112,12 @@ public struct WorkflowSchedule: Equatable, Sendable {
     /// - Parameters:
     ///   - text: such as `0 6 * * MON` or `@daily`. Both the day of the month and the day of the week have to match.
     ///   - timeZone: such as `Europe/Berlin`.
-    public static func cron(_ text: String, timeZone: String = "UTC", overlap: Overlap = .wait) -> WorkflowSchedule {
+    public static func cron(_ text: String, timeZone: String = "UTC", overlap: Overlap) -> WorkflowSchedule {
         WorkflowSchedule(times: .cron(text, timeZone: timeZone), overlap: overlap)
     }
 
     /// - Parameter interval: whole seconds, counted from 1970.
-    public static func every(_ interval: Duration, overlap: Overlap = .wait) -> WorkflowSchedule {
+    public static func every(_ interval: Duration, overlap: Overlap) -> WorkflowSchedule {
         WorkflowSchedule(times: .every(interval), overlap: overlap)
     }
 }

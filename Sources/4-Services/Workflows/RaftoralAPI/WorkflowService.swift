@@ -240,6 +240,7 @@ extension Execution {
             isRepaired: whole?.isRepaired == true, followsContract: whole?.followsContract == true,
             eventCount: UInt64(clamping: isRunning ? lastingEventCount : state.eventCount),
             resetRunUUID: state.resetRunID, storesAttempts: whole?.storesAttempts == true)
+        description.scheduledMilliseconds = whole?.scheduledMilliseconds ?? 0
         if description.followsContract { description.objects = whole?.objects }
         return description
     }

@@ -108,6 +108,7 @@ struct WorkflowView: Encodable {
     var namesCalls: Bool?
     var followsContract: Bool?
     var storesAttempts: Bool?
+    var scheduledMilliseconds: Int64?
     /// `RunObjects` in Base64, for replays. Only a call and a run that has made one need it.
     var objects: String?
     var isRepaired: Bool?
@@ -142,6 +143,7 @@ struct WorkflowView: Encodable {
         namesCalls = answer.namesCalls ? true : nil
         followsContract = answer.followsContract ? true : nil
         storesAttempts = answer.storesAttempts ? true : nil
+        scheduledMilliseconds = answer.scheduledMilliseconds == 0 ? nil : answer.scheduledMilliseconds
         objects = answer.objects.flatMap {
             $0 == RunObjects(keys: $0.keys, origin: $0.origin) ? nil : Data($0.encoded()).base64EncodedString()
         }

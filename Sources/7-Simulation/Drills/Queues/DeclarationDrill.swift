@@ -67,6 +67,9 @@ struct DeclarationDrill: QueueDrill {
     func playDeploys() async throws {
         let (old, new, empty) = (worker("old", 3), worker("new", 1), worker("empty", nil))
         try await serve([old], seconds: 0, "the additions", [3, 3, 3])
+        try await client.send(
+            Temporal.PatchScheduleRequest(
+                namespace: namespace, scheduleID: Self.scheduleID, patch: .init(pause: "audit")), unless: .notFound)
         try await serve([old, new], seconds: 40, "the values during a deploy", [3, 3, 3])
         try await serve([new], seconds: 20, "the values soon after a deploy", [3, 3, 3])
         try await serve([new], seconds: 15, "the values after a deploy", [1, 1, 1])
@@ -74,6 +77,9 @@ struct DeclarationDrill: QueueDrill {
         try await serve([empty], seconds: 20, "the values soon after an outage", [1, 1, 1])
         try await serve([empty], seconds: 15, "the removals", [0, 0, 0])
         try await serve([old], seconds: 0, "the values after a rollback", [3, 3, 3])
+        let added = try await client.send(
+            Temporal.DescribeScheduleRequest(namespace: namespace, scheduleID: Self.scheduleID), unless: .notFound)
+        if client.isCalm { try client.expect("the pause after a rollback", added?.schedule?.state?.notes, is: "audit") }
         try await serve([old, worker("other", 7, app: "other")], seconds: 35, "the values of two apps", [3, 3, 3])
         try await serve([empty, worker("other", 7, app: "other")], seconds: 40, "the second app's limit", [7, 0, 0])
         try await expectOverrides([])

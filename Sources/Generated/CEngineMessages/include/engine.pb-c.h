@@ -1692,10 +1692,14 @@ struct  Raftoral__Engine__Declaration
    * the log entry that has last changed this message
    */
   uint64_t revision;
+  /*
+   * not empty: a deploy has removed the schedule while it was paused. From protocol level 12 on
+   */
+  char *pause_notes;
 };
 #define RAFTORAL__ENGINE__DECLARATION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__declaration__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1705,7 +1709,7 @@ struct  Raftoral__Engine__ChangeDeclaration
 {
   ProtobufCMessage base;
   /*
-   * with the revision that it replaces. Without an app, it is forgotten
+   * with the revision that it replaces. Without an app or a pause, it is forgotten
    */
   Raftoral__Engine__Declaration *declaration;
   Raftoral__Engine__ConfigureQueue *configure;

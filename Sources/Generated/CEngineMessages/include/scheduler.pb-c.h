@@ -29,6 +29,7 @@ typedef struct Raftoral__Engine__SetTimeZone Raftoral__Engine__SetTimeZone;
 typedef struct Raftoral__Engine__TimeZoneRules Raftoral__Engine__TimeZoneRules;
 typedef struct Raftoral__Engine__ScheduleDefinition Raftoral__Engine__ScheduleDefinition;
 typedef struct Raftoral__Engine__ScheduleProgress Raftoral__Engine__ScheduleProgress;
+typedef struct Raftoral__Engine__WaitingRange Raftoral__Engine__WaitingRange;
 typedef struct Raftoral__Engine__RemoteRuns Raftoral__Engine__RemoteRuns;
 typedef struct Raftoral__Engine__PendingOrder Raftoral__Engine__PendingOrder;
 typedef struct Raftoral__Engine__HeardChain Raftoral__Engine__HeardChain;
@@ -290,10 +291,37 @@ struct  Raftoral__Engine__ScheduleProgress
    * not 0: a rewind has gone back to this time, and the schedule waits for the release
    */
   int64_t restored_milliseconds;
+  /*
+   * that follow the buffer's times, in order. From protocol level 12 on
+   */
+  size_t n_ranges;
+  Raftoral__Engine__WaitingRange **ranges;
 };
 #define RAFTORAL__ENGINE__SCHEDULE_PROGRESS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__schedule_progress__descriptor) \
-    , NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, 0,NULL, 0, 0, 0, 0, 0,NULL, 0, 0,NULL, 0, 0, NULL, 0 }
+    , NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, 0,NULL, 0, 0, 0, 0, 0,NULL, 0, 0,NULL, 0, 0, NULL, 0, 0,NULL }
+
+
+/*
+ * Consecutive nominal times that have come, and that wait for their runs outside of the buffer.
+ */
+struct  Raftoral__Engine__WaitingRange
+{
+  ProtobufCMessage base;
+  int64_t after_seconds;
+  /*
+   * the last of them
+   */
+  int64_t through_seconds;
+  int64_t count;
+  /*
+   * that has these times, if an update has replaced it since
+   */
+  Temporal__Api__Schedule__V1__ScheduleSpec *spec;
+};
+#define RAFTORAL__ENGINE__WAITING_RANGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__waiting_range__descriptor) \
+    , 0, 0, 0, NULL }
 
 
 /*
@@ -599,6 +627,14 @@ Raftoral__Engine__ScheduleProgress *
                      (ProtobufCAllocator  *allocator,
                       size_t               len,
                       const uint8_t       *data);
+/* Raftoral__Engine__WaitingRange methods */
+void   raftoral__engine__waiting_range__init
+                     (Raftoral__Engine__WaitingRange         *message);
+Raftoral__Engine__WaitingRange *
+       raftoral__engine__waiting_range__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
 /* Raftoral__Engine__RemoteRuns methods */
 void   raftoral__engine__remote_runs__init
                      (Raftoral__Engine__RemoteRuns         *message);
@@ -719,6 +755,9 @@ typedef void (*Raftoral__Engine__ScheduleDefinition_Closure)
 typedef void (*Raftoral__Engine__ScheduleProgress_Closure)
                  (const Raftoral__Engine__ScheduleProgress *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__WaitingRange_Closure)
+                 (const Raftoral__Engine__WaitingRange *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__RemoteRuns_Closure)
                  (const Raftoral__Engine__RemoteRuns *message,
                   void *closure_data);
@@ -768,6 +807,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__set_time_zone__descrip
 extern const ProtobufCMessageDescriptor raftoral__engine__time_zone_rules__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__schedule_definition__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__schedule_progress__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__waiting_range__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__remote_runs__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_order__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__heard_chain__descriptor;

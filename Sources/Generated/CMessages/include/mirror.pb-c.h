@@ -150,10 +150,14 @@ struct  Raftoral__RunBeginning
    * may become false with a new epoch
    */
   protobuf_c_boolean stores_attempts;
+  /*
+   * 0: no schedule has started it
+   */
+  int64_t scheduled_milliseconds;
 };
 #define RAFTORAL__RUN_BEGINNING__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_beginning__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, NULL, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, NULL, 0, 0 }
 
 
 /*

@@ -2708,10 +2708,14 @@ struct  Raftoral__DescribeWorkflowResponse
    * of a Swift run that has the rules of protocol level 12
    */
   protobuf_c_boolean stores_attempts;
+  /*
+   * of a Swift run that a schedule has started: the unix time for which it is; otherwise 0
+   */
+  int64_t scheduled_milliseconds;
 };
 #define RAFTORAL__DESCRIBE_WORKFLOW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_workflow_response__descriptor) \
-    , NULL, NULL, NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, NULL, 0, (char *)protobuf_c_empty_string, 0 }
+    , NULL, NULL, NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, NULL, 0, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 /*
@@ -3050,10 +3054,14 @@ struct  Raftoral__DeclaredSchedule
    * for limits; empty: none
    */
   char *run_key;
+  /*
+   * a later time replaces one that has not started
+   */
+  protobuf_c_boolean keeps_latest_time;
 };
 #define RAFTORAL__DECLARED_SCHEDULE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__declared_schedule__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__DeclareResponse

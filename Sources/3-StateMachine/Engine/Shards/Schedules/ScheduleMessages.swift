@@ -95,6 +95,14 @@ extension Temporal.StartWorkflowExecutionRequest {
         else { return nil }
         return SearchAttributeValue.unescaped(text)
     }
+
+    /// The time for which a schedule has started the run, or the first run of its chain. 0: none has.
+    var scheduledMilliseconds: Int64 {
+        guard let payload = searchAttributes?.indexedFields[SDKName.scheduledTimeAttribute],
+            case .text(let text)? = SearchAttributeValue(payload.data)?.scalars.first
+        else { return 0 }
+        return (SearchAttributeValue.microseconds(text) ?? 0) / 1_000
+    }
 }
 
 extension Execution {

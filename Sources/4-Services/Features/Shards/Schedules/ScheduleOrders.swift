@@ -21,8 +21,8 @@ extension ScheduleProgress {
 
     var order: PendingOrder? { remote?.order }
 
-    /// The actions in the buffer, and one whose start is in flight.
-    var waitingCount: Int { buffer.count + (order?.action == nil ? 0 : 1) }
+    /// The actions in the buffer and in the ranges, and one whose start is in flight.
+    var waitingCount: Int { buffer.count + Int(rangedCount) + (order?.action == nil ? 0 : 1) }
 
     /// It waits for an answer, or for the report of a run that it has terminated.
     func awaitsOtherShard(in namespace: Namespace) -> Bool {

@@ -12,7 +12,7 @@ const slow = change === "queue" ? undefined : app.stepQueue(`${queue}-${change =
 const schemaOf = (fits) => ({
   "~standard": { validate: (value) => (fits(value) ? { value } : { issues: [{ message: "other type" }] }) },
 });
-const accounts = app.object(queue, () => ({ cents: change === "state" ? [] : 0 }), {
+const accounts = app.object(change === "class" ? `${queue}-new` : queue, () => ({ cents: change === "state" ? [] : 0 }), {
   schema: schemaOf(({ cents }) => Array.isArray(cents) === (change === "state")),
 });
 
@@ -26,12 +26,19 @@ app.function(change === "function" ? "other" : "order", async (ctx, size) => {
   if (change !== "step") await ctx.step("mail", () => mail(text, size), { attempts: change === "safe" ? 5 : 3 });
   if (change === "bug") throw new TypeError("typo");
   await ctx.receive(change === "signal" ? signal("packed", schemaOf(Number.isInteger)) : "packed", {
-    timeout: change === "safe" ? "2h" : "1h",
+    timeout: { safe: "2h", shorter: "30m" }[change] ?? "1h",
   });
   await ctx.step("mail", () => mail("Shipped", 0));
 });
 
-app.function("report", (ctx) => ctx.step("mail", () => mail("Report", 0), { queue: slow }));
+app.function(change === "invoice" ? "other" : "invoice", async () => {}, {
+  schema: schemaOf(change === "argument" ? Array.isArray : Number.isInteger),
+  overlap: "wait",
+});
+
+app.function("report", (ctx) => ctx.step("mail", () => mail("Report", 0), { queue: slow }), {
+  schedule: change === "overlap" ? "@daily" : undefined,
+});
 
 async function render(what, key) {
   appendFileSync("ledger", `${JSON.stringify({ what, key, change })}\n`);

@@ -90,7 +90,7 @@ class Fleet:
         check = self.launch("check", version)
         check.wait(5 * PATIENCE)
         report = check.out.text
-        assert "Checked" in report and "could not" not in report and "other causes" not in report, report + check.err.text
+        assert "Checked" in report and "could not" not in report and not re.search(r"other causes: \d+ would", report), report + check.err.text
         return {
             run.strip("'\""): ("stalls" if finding == "would stall" else "may stall", message)
             for finding, runs, message in FINDING.findall(report)

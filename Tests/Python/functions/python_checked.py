@@ -25,7 +25,7 @@ class Balance:
     cents: Cents = dataclasses.field(default_factory=Cents)
 
 
-accounts = app.object(app.queue, Balance)
+accounts = app.object(f"{app.queue}-new" if CHANGE == "class" else app.queue, Balance)
 
 
 def mail(text: str, size: int) -> str:
@@ -40,11 +40,16 @@ async def order(ctx, size: int):
         await ctx.options(attempts=5 if CHANGE == "safe" else 3).step(mail, "Thank you" if CHANGE == "text" else "Thanks", size)
     if CHANGE == "bug":
         raise KeyError("typo")
-    await ctx.receive("packed", int if CHANGE == "signal" else Any, timeout=7200 if CHANGE == "safe" else 3600)
+    await ctx.receive("packed", int if CHANGE == "signal" else Any, timeout={"safe": 7200, "shorter": 1800}.get(CHANGE, 3600))
     await ctx.step(mail, "Shipped", 0)
 
 
-@app.function
+@app.function(name="other" if CHANGE == "invoice" else "invoice", overlap="wait")
+async def invoice(ctx, seat: Seat):
+    pass
+
+
+@app.function(schedule="@daily" if CHANGE == "overlap" else None)
 async def report(ctx):
     await ctx.options(queue=SLOW).step(mail, "Report", 0)
 

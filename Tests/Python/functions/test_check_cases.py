@@ -81,6 +81,28 @@ def test_the_check_lists_what_would_stall_by_cause_and_changes_nothing(site):
     assert code == 1 and "could not finish" in said, said
 
 
+def test_the_check_tries_schedules_and_lists_changed_waits_and_missing_classes(site):
+    site.configure({}, sealed=True)
+    site.worker()
+    [run] = start_orders(site, 0)
+    result(site.client.start(site.app.remote_object(site.queue, queue=site.queue).remote_method("add").of("ada"), 5))
+    site.client.schedule(site.app.remote("invoice", queue=site.queue, overlap="skip"), site.queue, "0 0 1 1 * 2099", 7).pause()
+    site.client.schedule(site.app.remote("invoice", queue="other", overlap="skip"), f"{site.queue}-other", "0 0 1 1 * 2099")
+    cases = {
+        None: (0, ", and 1 schedules: nothing would stall"),
+        "safe": (0, f"runs of order: 1 with a changed wait, such as '{run.id}'", "7200 s to a wait that has begun with 3600 s"),
+        "shorter": (0, "1800 s to a wait", "would keep its length", "nothing would stall, 1 with a changed wait"),
+        "class": (0, f"states of {site.queue}: 1 without a class in the code, such as 'ada'"),
+        "invoice": (3, f"schedules of invoice: 1 would stall, such as '{site.queue}'", "has no function 'invoice'"),
+        "argument": (3, "schedules of invoice: 1 would stall", "the input of invoice"),
+        "overlap": (3, "schedules of report: 1 would stall", '"once" for one run'),
+    }
+    for change, (code, *texts) in cases.items():
+        seen, said = check(site, change=change)
+        assert seen == code and all(text in said for text in texts), (change, said)
+        assert change or ("changed wait" not in said and f"states of {site.queue}:" not in said), said
+
+
 def test_the_check_leaves_out_runs_that_are_pinned_to_another_build(site):
     site.worker(build="1")
     wait_for("the build", lambda: site.processes.run("deployment", "set-current", site.queue, "--build", "1", "--address", site.address)[0] == 0)

@@ -1,16 +1,22 @@
-"""Checks the open runs and the states of an app, straight from the cluster. It only reads."""
+"""Checks the open runs, the states and the schedules of an app, straight from the cluster. It only reads."""
 
 import asyncio
 import contextlib
 import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
+from datetime import timedelta
 from typing import Any, Protocol, TypeVar
 
 from .._client.client import Client
+from .._client.functions import Target
 from .._client.objects import ObjectClass
-from .._errors import CallError
+from .._client.schedules import declared_schedule
+from .._errors import CallError, UsageError, ignoring
 from .._replay import internals
+from .._replay.definitions import Definition
+from .._replay.inputs import read_input
+from .._replay.run import Run
 from .._values.attributes import conditions
 from .._wire import schema as pb
 from .._wire.transfers import survey
@@ -19,14 +25,17 @@ from .verdicts import ENDS, Code, LaterMismatch, Replayer
 
 # The histories or states that are in memory at a time.
 CONCURRENCY = 8
-_PAGE_RUN_COUNT = 1_000
+_PAGE_ITEM_COUNT = 1_000
 _PROGRESS_SECONDS = 2
 T = TypeVar("T")
 
 
 class _App(Code, Protocol):
     _build: str | None
+    _schedules: dict[str, str | timedelta]
 
+    @property
+    def _functions(self) -> Mapping[str, Target]: ...
     @property
     def _objects(self) -> Mapping[str, ObjectClass[Any]]: ...
 
@@ -42,17 +51,21 @@ class _Check:
     def __init__(self, app: _App, client: Client, queues: Collection[str]) -> None:
         self.app, self.client = app, client
         self.replayer, self.report = Replayer(app, client, queues), Report()
-        self.run_count = self.state_count = self.listed_count = 0
+        self.replayer.on_changed_wait = self.note_changed_wait
+        self.run_count = self.state_count = self.schedule_count = self.listed_count = 0
         self.shown = time.monotonic()
 
     async def everything(self) -> None:
+        self.check_declarations()
         query = _open_runs(self.app)
         self.listed_count = (await self.client.call(pb.CountWorkflowExecutions, pb.CountWorkflowExecutionsRequest(query=query))).count
         await self.each(self.runs(query), self.check_run)
         await self.each(self.keys(), self.check_state)
+        await self.each(self.schedules(), self.check_schedule)
+        await self.find_missing_classes()
 
     async def runs(self, query: str) -> AsyncIterator[Sequence[pb.WorkflowExecutionInfo]]:
-        request = pb.ListWorkflowExecutionsRequest(query=query, page_size=_PAGE_RUN_COUNT)
+        request = pb.ListWorkflowExecutionsRequest(query=query, page_size=_PAGE_ITEM_COUNT)
         while True:
             page = await self.client.call(pb.ListWorkflowExecutions, request)
             yield page.executions
@@ -64,6 +77,16 @@ class _Check:
         for objects in self.app._objects.values():
             async for page in objects._pages(self.client, ""):
                 yield [(objects, key) for key in page]
+
+    async def schedules(self) -> AsyncIterator[list[str]]:
+        request = pb.ListSchedulesRequest(namespace=self.client.settings.namespace, maximum_page_size=_PAGE_ITEM_COUNT)
+        while True:
+            # The memos stay encoded, because other apps may have other codecs.
+            page = await self.client.channel.exchange(pb.ListSchedules, request)
+            yield [one.schedule_id for one in page.schedules]
+            if not page.next_page_token:
+                return
+            request.next_page_token = page.next_page_token
 
     async def each(self, pages: AsyncIterator[Sequence[T]], check: Callable[[T], Awaitable[None]]) -> None:
         async def take_turns() -> None:
@@ -87,6 +110,9 @@ class _Check:
         if isinstance(error, CallError) and error.code in ("UNAVAILABLE", "DEADLINE_EXCEEDED"):
             raise error
         self.report.add(Finding.UNCHECKED, subject, name, error)
+
+    def note_changed_wait(self, run: Run, change: str) -> None:
+        self.report.add(Finding.CHANGES_WAIT, f"runs of {run.function.name}", run.workflow_id, change)
 
     async def check_run(self, listed: pb.WorkflowExecutionInfo) -> None:
         client, workflow_id, subject = self.client, listed.execution.workflow_id, f"runs of {listed.type.name}"
@@ -144,6 +170,59 @@ class _Check:
             self.report.add(Finding.STALLS, subject, key, error)
         self.state_count += 1
 
+    def check_declarations(self) -> None:
+        """No worker starts with a declaration that is refused."""
+        for name, when in self.app._schedules.items():
+            try:
+                declared_schedule(self.app._functions[name], when)
+            except UsageError as error:
+                self.report.add(Finding.STALLS, f"schedules of {name}", f"{self.app.queue}/{name}", error)
+
+    async def check_schedule(self, id: str) -> None:
+        """A paused schedule counts, too."""
+        request = pb.DescribeScheduleRequest(namespace=self.client.settings.namespace, schedule_id=id)
+        try:
+            action = pb.NewWorkflowExecutionInfo()
+            with ignoring("NOT_FOUND"):
+                action = (await self.client.channel.exchange(pb.DescribeSchedule, request)).schedule.action.start_workflow
+            if action.task_queue.name != self.app.queue:
+                return None
+            arguments = await self.client.decoded(action.input)
+        except Exception as error:  # noqa: BLE001
+            return self.note_unread("schedules", id, error)
+        try:
+            if isinstance(function := self.app._function(action.workflow_type.name), Definition):
+                read_input(function, function._rules, arguments)
+        except Exception as error:  # noqa: BLE001
+            self.report.add(Finding.STALLS, f"schedules of {action.workflow_type.name}", id, error)
+        self.schedule_count += 1
+
+    async def find_missing_classes(self) -> None:
+        """The list has the keys of a class together."""
+        request, name, is_missing = pb.ListObjectsRequest(page_size=_PAGE_ITEM_COUNT), "", False
+        reason = "No call of this code reaches these states. If you have renamed the class, give app.object its former name"
+        while self.client.limits.has_objects:
+            page = await self.client.call(pb.ListObjects, request)
+            for one in page.objects:
+                if one.object_class != name:
+                    name = one.object_class
+                    is_missing = name not in self.app._objects and await self.may_have_served(name)
+                if is_missing:
+                    self.report.add(Finding.LACKS_CLASS, f"states of {name}", one.key, reason)
+            if not page.next_page_token:
+                return
+            request.page_token = page.next_page_token
+
+    async def may_have_served(self, class_name: str) -> bool:
+        """A state does not say which app has stored it, but a call of its class does. All calls may have expired."""
+        request = pb.ListWorkflowExecutionsRequest(namespace=self.client.settings.namespace, page_size=1)
+        request.query = conditions({"WorkflowType": class_name})[0]
+        while True:
+            page = await self.client.channel.exchange(pb.ListWorkflowExecutions, request)
+            if page.executions or not page.next_page_token:
+                return all(call.task_queue == self.app.queue for call in page.executions)
+            request.next_page_token = page.next_page_token
+
 
 async def check_cluster(app: _App, client: Client, queues: Collection[str]) -> int:
     """Opens and closes the client, prints the report, and returns the exit code."""
@@ -158,5 +237,7 @@ async def check_cluster(app: _App, client: Client, queues: Collection[str]) -> i
         except Exception as error:  # noqa: BLE001
             ending = f"The check of {place} could not finish, after {check.run_count} runs and {check.state_count} states: {describe(error)}"
     report = check.report
-    print(*report.paragraphs(), ending or f"Checked {check.run_count} runs and {check.state_count} states of {place}: {report.summary()}.", sep="\n")
+    schedules = f", and {check.schedule_count} schedules" if check.schedule_count else ""
+    checked = f"Checked {check.run_count} runs and {check.state_count} states of {place}{schedules}: {report.summary()}."
+    print(*report.paragraphs(), ending or checked, sep="\n")
     return Finding.UNCHECKED.value[0] if ending and not report.counts[Finding.STALLS] else report.exit_code

@@ -7,7 +7,7 @@ import traceback
 
 from .._replay import internals
 
-# Further causes are only counted.
+# Further causes of a finding are only counted.
 CAUSE_COUNT_MAX = 50
 EXAMPLE_COUNT_MAX = 3
 _MESSAGE_CHARACTER_COUNT_MAX = 2_000
@@ -21,6 +21,9 @@ class Finding(enum.Enum):
     STALLS = 3, "would stall"
     UNCHECKED = 1, "could not be checked"
     STALLS_LATER = 4, "would stall if a name repeats"
+    # These two stall nothing, but may not be meant.
+    CHANGES_WAIT = 0, "with a changed wait"
+    LACKS_CLASS = 0, "without a class in the code"
 
 
 @dataclasses.dataclass
@@ -43,11 +46,11 @@ class Report:
         self.causes: dict[tuple[Finding, str, str], _Cause] = {}
         self.counts = dict.fromkeys(Finding, 0)
 
-    def add(self, finding: Finding, subject: str, name: str, error: BaseException) -> None:
+    def add(self, finding: Finding, subject: str, name: str, reason: BaseException | str) -> None:
         """`subject` is what the items of a cause share, such as their function. `name` is the id or the key."""
-        message = describe(error)
+        message = reason if isinstance(reason, str) else describe(reason)
         key = finding, subject, _NUMBERS.sub("#", message.replace(f"'{name}'", "").replace(f" {name} ", "  "))
-        if key not in self.causes and len(self.causes) >= CAUSE_COUNT_MAX:
+        if key not in self.causes and sum(known[0] is finding for known in self.causes) >= CAUSE_COUNT_MAX:
             key = finding, (subject := "other causes"), ""
         cause = self.causes.setdefault(key, _Cause(finding, subject, message))
         cause.count += 1
@@ -62,8 +65,9 @@ class Report:
     def paragraphs(self) -> list[str]:
         return [
             f"{one.subject}: {one.count} {one.finding.value[1]}, such as {', '.join(map(repr, one.examples))}\n  {one.message}\n"
-            for one in sorted(self.causes.values(), key=lambda one: -one.count)
+            for one in sorted(self.causes.values(), key=lambda one: (not one.finding.value[0], -one.count))
         ]
 
     def summary(self) -> str:
-        return ", ".join(f"{count} {finding.value[1]}" for finding, count in self.counts.items() if count) or "nothing would stall"
+        found = [f"{count} {finding.value[1]}" for finding, count in self.counts.items() if count]
+        return ", ".join(found if self.exit_code else ["nothing would stall", *found])

@@ -10,7 +10,7 @@ from .._replay.definitions import ClassDefinition, Definition
 from .._replay.events import mismatch
 from .._replay.history import OWN_ENDS, feed
 from .._replay.objects.holder import SERVER_IDENTITY, grant_in
-from .._replay.operations import Step
+from .._replay.operations import Step, Timer
 from .._replay.run import Run
 from .._replay.waits import check_waits
 from .._text import shell_words
@@ -18,6 +18,8 @@ from .._wire import schema as pb
 from .._wire.names import STATE_NAME
 
 ENDS = {*OWN_ENDS, pb.EVENT_TYPE_WORKFLOW_EXECUTION_TERMINATED, pb.EVENT_TYPE_WORKFLOW_EXECUTION_TIMED_OUT}
+# Smaller changes of a wait are not listed.
+_WAIT_TOLERANCE_SECONDS = 1
 
 
 class LaterMismatch(Mismatch):
@@ -46,6 +48,8 @@ class Replayer:
     """Stands for the worker. Without a client, the limits of the namespace are not known."""
 
     observer: Callable[[Run, str, object], None] | None = None
+    # Gets an open run to whose running wait the code gives another length, and a description of that.
+    on_changed_wait: Callable[[Run, str], None] | None = None
 
     def __init__(self, app: Code, client: Client | None = None, queues: Collection[str] = ()) -> None:
         self.app, self.client = app, client
@@ -91,6 +95,8 @@ class Replayer:
         check_waits(run)
         if is_open:
             self.check_queues(run, events)
+            if self.on_changed_wait and (change := _changed_wait(run)):
+                self.on_changed_wait(run, change)
             _check_repeats(run)
 
     def check_queues(self, run: Run, events: list[pb.HistoryEvent]) -> None:
@@ -109,6 +115,16 @@ class Replayer:
 def _grant(event_id: int) -> pb.HistoryEvent:
     signal = {"signal_name": STATE_NAME, "identity": SERVER_IDENTITY}
     return pb.HistoryEvent(event_id=event_id, event_type=pb.EVENT_TYPE_WORKFLOW_EXECUTION_SIGNALED, workflow_execution_signaled_event_attributes=signal)
+
+
+def _changed_wait(run: Run) -> str | None:
+    for timer in run.open.values():
+        if not isinstance(timer, Timer) or not timer.recorded_seconds or timer.is_unwanted or timer.lasts(timer.recorded_seconds):
+            continue
+        if abs(excess := timer.seconds - timer.recorded_seconds) >= _WAIT_TOLERANCE_SECONDS:
+            effect = "The run would wait that long" if excess > 0 else "The run would keep its length, unless this is an added wait"
+            return f"The code gives {timer.seconds:.12g} s to a wait that has begun with {timer.recorded_seconds:.12g} s. {effect}"
+    return None
 
 
 def _check_repeats(run: Run) -> None:

@@ -1,11 +1,12 @@
-// Checks the open runs and the states of an app, straight from the cluster. It only reads.
+// Checks the open runs, the states and the schedules of an app, straight from the cluster. It only reads.
 
 import { type Client, codeOf, except } from "../client/client";
+import type { Definition } from "../client/definition";
 import type { Host } from "../replay/host";
 import { checkRuntime } from "../replay/runtime";
 import type { Model } from "../values/models";
 import { conditions } from "../wire/attributes";
-import type { HistoryEvent, Payload, WorkflowExecutionInfo } from "../wire/schema";
+import type { HistoryEvent, NewWorkflowExecutionInfo, Payload, WorkflowExecutionInfo } from "../wire/schema";
 import { survey } from "../wire/transfers";
 import { describe, EXIT_CODES, Report } from "./report";
 import { checkHistory, isClosed } from "./verdicts";
@@ -14,7 +15,7 @@ import { checkHistory, isClosed } from "./verdicts";
 const CONCURRENCY = 8;
 const PAGE_ITEM_COUNT = 1_000;
 const PROGRESS_MILLISECONDS = 2_000;
-type App = Host["app"] & { readonly build?: string };
+type App = Host["app"] & { readonly build?: string; readonly definitions: ReadonlyMap<string, Definition> };
 
 /** Runs that are pinned to another build never meet this code. */
 function openRuns({ queue, build }: App): string {
@@ -27,6 +28,7 @@ class Check {
   readonly report = new Report();
   runCount = 0;
   stateCount = 0;
+  scheduleCount = 0;
   private listedCount = 0;
   private shown = performance.now();
   private readonly host: Host;
@@ -41,6 +43,7 @@ class Check {
 
   async everything(): Promise<void> {
     const { client } = this;
+    this.checkDeclarations();
     const query = openRuns(this.app);
     this.listedCount = (await client.ask("CountWorkflowExecutions", { query })).count;
     let nextPageToken: Buffer | undefined;
@@ -58,6 +61,14 @@ class Check {
         pageToken = page.nextPageToken;
       } while (pageToken);
     }
+    do {
+      // The memos stay encoded, because other apps may have other codecs.
+      const request: Buffer = client.encode("ListSchedules", { maximumPageSize: PAGE_ITEM_COUNT, nextPageToken });
+      const page = await client.channel.send("ListSchedules", request);
+      await this.each(page.schedules, ({ scheduleId }) => this.checkSchedule(scheduleId));
+      nextPageToken = page.nextPageToken;
+    } while (nextPageToken.length);
+    await this.findMissingClasses();
   }
 
   private async each<T>(page: T[], check: (item: T) => Promise<void>): Promise<void> {
@@ -92,7 +103,8 @@ class Check {
     } catch (error) {
       return this.noteUnread(subject, workflowId, error);
     }
-    await checkHistory(this.host, this.queues, workflowId, events).catch((error) =>
+    const noteChange = (change: string): void => this.report.add("with a changed wait", subject, workflowId, change);
+    await checkHistory(this.host, this.queues, workflowId, events, noteChange).catch((error) =>
       this.report.add("would stall", subject, workflowId, error),
     );
     this.runCount++;
@@ -125,6 +137,72 @@ class Check {
     }
     this.stateCount++;
   }
+
+  /** No worker starts with a declaration that is refused. */
+  private checkDeclarations(): void {
+    for (const [name, definition] of this.app.definitions) {
+      try {
+        definition.declaration();
+      } catch (error) {
+        this.report.add("would stall", `schedules of ${name}`, `${this.app.queue}/${name}`, error);
+      }
+    }
+  }
+
+  /** A paused schedule counts, too. */
+  private async checkSchedule(scheduleId: string): Promise<void> {
+    const { app, client } = this;
+    let action: NewWorkflowExecutionInfo | undefined;
+    try {
+      const request = client.encode("DescribeSchedule", { scheduleId });
+      action = (await client.channel.send("DescribeSchedule", request).catch(except("NOT_FOUND")))?.schedule.action.startWorkflow;
+      if (action?.taskQueue.name !== app.queue) return;
+      await client.decoded(action.input);
+    } catch (error) {
+      return this.noteUnread("schedules", scheduleId, error);
+    }
+    const { name } = action.workflowType;
+    try {
+      const { schema } = app.definition(name).declared;
+      const [input] = app.rules.unpackAll(action.input);
+      if (schema) await app.rules.validated(input, schema, `the input of ${name}`);
+    } catch (error) {
+      this.report.add("would stall", `schedules of ${name}`, scheduleId, error);
+    }
+    this.scheduleCount++;
+  }
+
+  /** The list has the keys of a class together. */
+  private async findMissingClasses(): Promise<void> {
+    if (!this.client.limits.hasObjects) return;
+    const reason = "No call of this code reaches these states. If you have renamed the class, give app.object its former name";
+    let [pageToken, name, isMissing] = ["", "", false];
+    do {
+      const page = await this.client.ask("ListObjects", { pageSize: PAGE_ITEM_COUNT, pageToken });
+      for (const { objectClass, key } of page.objects) {
+        if (objectClass !== name) {
+          name = objectClass;
+          isMissing = !this.app.classes.has(name) && (await this.mayHaveServed(name));
+        }
+        if (isMissing) this.report.add("without a class in the code", `states of ${name}`, key, reason);
+      }
+      pageToken = page.nextPageToken;
+    } while (pageToken);
+  }
+
+  /** A state does not say which app has stored it, but a call of its class does. All calls may have expired. */
+  private async mayHaveServed(className: string): Promise<boolean> {
+    const { client } = this;
+    const [query] = conditions({ WorkflowType: className });
+    let nextPageToken: Buffer | undefined;
+    do {
+      const request: Buffer = client.encode("ListWorkflowExecutions", { query, pageSize: 1, nextPageToken });
+      const page = await client.channel.send("ListWorkflowExecutions", request);
+      if (page.executions.length) return page.executions[0].taskQueue === this.app.queue;
+      nextPageToken = page.nextPageToken;
+    } while (nextPageToken.length);
+    return true;
+  }
 }
 
 /** Opens and closes the client, prints the report, and returns the exit code. */
@@ -138,7 +216,8 @@ export async function checkCluster(app: App, client: Client, queues: readonly st
     await checkRuntime();
     await client.open();
     await check.everything();
-    print(`Checked ${counts()} of ${place}: ${report.summary()}.`);
+    const schedules = check.scheduleCount ? `, and ${check.scheduleCount} schedules` : "";
+    print(`Checked ${counts()} of ${place}${schedules}: ${report.summary()}.`);
     return report.exitCode();
   } catch (error) {
     print(`The check of ${place} could not finish, after ${counts()}: ${describe(error)}`);

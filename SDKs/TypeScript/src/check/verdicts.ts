@@ -5,7 +5,7 @@ import { Feed } from "../replay/feed";
 import type { Host } from "../replay/host";
 import { isolated } from "../replay/isolation";
 import { grantIn } from "../replay/objects/holder";
-import { Step } from "../replay/operations";
+import { Step, Wait } from "../replay/operations";
 import { Run } from "../replay/run";
 import { isOwnEnd, mismatch } from "../replay/verdict";
 import { shellWord } from "../text";
@@ -16,6 +16,8 @@ import { EventType, type HistoryEvent } from "../wire/schema";
 import { unawaited } from "../worker/turn";
 
 const OTHER_ENDS = [EventType.WORKFLOW_EXECUTION_TERMINATED, EventType.WORKFLOW_EXECUTION_TIMED_OUT];
+// Smaller changes of a wait are not listed.
+const WAIT_TOLERANCE_MILLISECONDS = 1_000;
 
 export function isClosed(events: HistoryEvent[]): boolean {
   const last = events[events.length - 1];
@@ -57,12 +59,26 @@ function checkQueues(host: Host, run: Run, events: HistoryEvent[], queues: reado
   }
 }
 
-/** Throws the error for which the run would stall. `queues` are those that the app serves. */
+function changedWait(run: Run): string | undefined {
+  for (const wait of run.open.values()) {
+    if (!(wait instanceof Wait) || !wait.recordedSpan || Math.abs(wait.excess()) < WAIT_TOLERANCE_MILLISECONDS) continue;
+    const effect =
+      wait.excess() > 0 ? "The run would wait that long" : "The run would keep its length, unless this is an added wait";
+    return `The code gives ${wait.span / 1_000} s to a wait that has begun with ${wait.recordedSpan / 1_000} s. ${effect}`;
+  }
+  return undefined;
+}
+
+/**
+ * Throws the error for which the run would stall. `queues` are those that the app serves.
+ * `onChangedWait` gets a description if the code gives a running wait another length.
+ */
 export async function checkHistory(
   host: Host,
   queues: readonly string[],
   workflowId: string,
   events: HistoryEvent[],
+  onChangedWait?: (change: string) => void,
 ): Promise<void> {
   const { name } = events[0].workflowExecutionStartedEventAttributes.workflowType;
   const isCall = calledKey(workflowId, name) !== undefined;
@@ -77,6 +93,8 @@ export async function checkHistory(
     // Whatever keeps a workflow task from ending throws here.
     run.markers();
     checkQueues(host, run, events, queues);
+    const change = changedWait(run);
+    if (change) onChangedWait?.(change);
   };
   await isolated(replay, undefined, run);
   if (!isClosed(events) && run.hidesFailure()) throw unawaited(run);

@@ -81,6 +81,8 @@ public final class WorkflowRuntime {
     var checksEndedRun = false
     /// Hears of each value that the code hands to others, and of what it is for. Only tests listen.
     var onValue: ((RunExecution, Any, _ title: String) -> Void)?
+    /// Hears of each step that is about to pause. Only tests listen.
+    package var onPause: ((_ workflowID: String, _ step: String, _ failure: String) -> Void)?
     /// In tests and in development, a run continues from a replay after each step.
     package var replaysSteps = false
     /// Only a test cluster has one.

@@ -11,6 +11,7 @@ from typing import Any, Protocol
 from .._client.client import Client
 from .._client.declarations import Declarations
 from .._client.functions import AppFacts, Target
+from .._client.schedules import declared_schedule
 from .._errors import CallError, UsageError, log
 from .._replay.definitions import ClassDefinition, Definition
 from .._replay.run import Run
@@ -154,6 +155,9 @@ class Worker:
     def report(self, workflow_id: str, error: BaseException) -> None:
         log.error("the run %r waits for a fix: %r", workflow_id, error, exc_info=error)
 
+    def report_pause(self, workflow_id: str, step_id: str, error: Exception) -> None:
+        """A step is about to pause, because its last attempt has failed. The log already has the error, so only tests listen."""
+
     @contextlib.asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
         if not self.app._has_code:
@@ -162,10 +166,13 @@ class Worker:
             if not objects._methods:
                 raise UsageError(f"the class {name} has no methods, so all its calls would fail: import their modules first")
             await self.client.require_objects(name)
+        # The worker of a test declares no schedule, but refuses the same mistakes.
+        schedules = [declared_schedule(self.app._functions[name], when) for name, when in self.app._schedules.items()]
         await self.app._limits.declare(self.client)
-        key, schedules = (self.key, self.app._schedules) if self.is_deployed else ("", {})
+        key = self.key if self.is_deployed else ""
         request = self.app._limits.request(identity=self.client.identity, worker_key=key, step_queues=self.app._step_queues)
-        declarations = Declarations(self.client, request, [(self.app._functions[name], when) for name, when in schedules.items()])
+        request.schedules.extend(schedules if self.is_deployed else ())
+        declarations = Declarations(self.client, request)
         await declarations.wait(_DECLARE_SECONDS_BEFORE)
         keeper = self.steps.keeper
         self.watchdog = Watchdog(keeper.patience, lambda: keeper.is_crowded(len(self.steps.in_threads)), self.finishes.rescue.look)

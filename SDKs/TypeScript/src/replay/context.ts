@@ -39,7 +39,7 @@ type Options = StepOptions & { schema?: Schema<unknown> };
 
 type ReceiveOptions = { timeout?: Duration; default?: unknown; shared?: boolean };
 
-type Call = Exclude<keyof Context, "id" | "logger" | "isReplaying" | "shouldContinueAsNew">;
+type Call = Exclude<keyof Context, "id" | "scheduledTime" | "logger" | "isReplaying" | "shouldContinueAsNew">;
 
 /** The calls that return no promise. Like all others, these belong to a block. */
 const BLOCK_CALLS: Call[] = ["undo", "undoCall", "throwIfCancelled"];
@@ -104,6 +104,11 @@ class RunContext implements Context {
 
   get id(): string {
     return this.#run.workflowId;
+  }
+
+  get scheduledTime(): Date | undefined {
+    const time = this.#run.scheduledMilliseconds;
+    return time === undefined ? undefined : new Date(time);
   }
 
   get logger(): Logger {

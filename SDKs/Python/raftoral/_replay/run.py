@@ -12,6 +12,7 @@ from typing import Any
 from .. import _values as values
 from .._errors import UsageError, business_failure, quoting
 from .._values import failure_of, key_attribute, stored_key
+from .._values.attributes import scheduled_time
 from .._wire import schema as pb
 from .._wire.codec import SALT_HEADER, TRACE_HEADER
 from .._wire.formats import FORMAT_HEADERS, has_format_header
@@ -148,6 +149,7 @@ class Run(RunState):
             self.has_timeout |= 0 < (timeout := getattr(started, name)).seconds + timeout.nanos / 1e9 < _ENDLESS_SECONDS
         if started.HasField("search_attributes"):
             self.flow_key = stored_key(started.search_attributes)
+            self.scheduled_time = scheduled_time(started.search_attributes)
         if started.HasField("header") and (fields := started.header.fields):
             if TRACE_HEADER in fields:
                 self.start_header = pb.Header(fields={TRACE_HEADER: fields[TRACE_HEADER]})
@@ -210,6 +212,8 @@ class Run(RunState):
             sys.set_asyncgen_hooks(begin, finalize)
         if not self.is_evicted and (complaint := self.unawaited.find_dropped(self.is_failing)):
             self.stall(complaint)
+        if self.signals.crowded_names and not self.is_evicted and not self.main.done():
+            self.signals.check_open_waits(self)
         if holder:
             holder.set_seal(is_open=self.is_evicted or self.is_over())
 

@@ -38,6 +38,10 @@ DEFAULT_ATTEMPTS = 43
 KEYS_HEADER = "raftoral-keys"
 # The header of a plain start with a chosen id. The node puts the namespace's seed into it.
 SEED_HEADER = "raftoral-seed"
+# In the action of a schedule with `skip` or `buffer-one`: a later time replaces one that has not started.
+LATEST_TIME_HEADER = "raftoral-latest-time"
+# The search attribute with the time for which a schedule has started a run.
+SCHEDULED_TIME_ATTRIBUTE = "TemporalScheduledStartTime"
 # The task queue of all Swift workflows.
 SWIFT_QUEUE = "raftoral/functions"
 # The header that carries unread signals to the next run.
@@ -52,6 +56,8 @@ SEEN_MARKER = "raftoral/seen"
 UNFIT_MARKER = "raftoral/unfit"
 # With `EVENT/NAME`, the signal that discards the unfit signals NAME through that event.
 DISCARD_PREFIX = "raftoral/discard/"
+# With an operation, the marker that says that a cancelled context has not begun it.
+SKIPPED_PREFIX = "raftoral/skipped/"
 # The marker that names the awaited signals.
 WAIT_MARKER = "raftoral/wait"
 # The type of a map's batch, and the name of its signals in both directions.

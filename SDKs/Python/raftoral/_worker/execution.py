@@ -7,6 +7,7 @@ import inspect
 import math
 import threading
 from collections.abc import Awaitable, Callable, Sequence
+from datetime import datetime
 from typing import Any, Literal, NoReturn, Protocol
 
 from .. import _values as values
@@ -98,6 +99,11 @@ class Attempt:
         return self._execution.step.run.workflow_id
 
     @property
+    def scheduled_time(self) -> datetime | None:
+        """The time in UTC for which a schedule has started the run. None: no schedule has started it."""
+        return self._execution.step.run.scheduled_time
+
+    @property
     def is_aborted(self) -> bool:
         """Whether the attempt must stop. A long step in a thread should check this and raise. An async step is cancelled."""
         if self._execution.abortion:
@@ -138,6 +144,7 @@ class Pool(Protocol):
     finish: Callable[["Execution", reports.Completed], None]
 
     def report(self, workflow_id: str, error: BaseException) -> None: ...
+    def report_pause(self, workflow_id: str, step_id: str, error: Exception) -> None: ...
     def free_thread(self, execution: "Execution") -> None: ...
     def vacate(self, execution: "Execution") -> None: ...
     def forget(self, execution: "Execution") -> None: ...
@@ -296,6 +303,10 @@ class Execution(Machine):
         if self.began is None and self.phase is not Phase.ABANDONED and isinstance(report, reports.Failed):
             report.failure.source = UNBEGUN_SOURCE
             self.news = "unused hand-out"
+        elif isinstance(report, reports.Failed) and self.abortion in (None, "timeout") and reports.exhausts(self.lease, report):
+            error = self.error if isinstance(self.error, Exception) and not self.abortion else None
+            error = error or (TimeoutError if self.abortion else RuntimeError)(report.failure.message)
+            self.pool.report_pause(self.task.workflow_execution.workflow_id, self.task.activity_id, error)
         if isinstance(report, reports.Completed) and not self.emitter and not self.abortion:
             self.pool.finish(self, report)
         else:

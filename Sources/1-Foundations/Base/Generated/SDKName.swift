@@ -40,6 +40,10 @@ package enum SDKName {
     package static let keysHeader = "raftoral-keys"
     /// The header of a plain start with a chosen id. The node puts the namespace's seed into it.
     package static let seedHeader = "raftoral-seed"
+    /// In the action of a schedule with `skip` or `buffer-one`: a later time replaces one that has not started.
+    package static let latestTimeHeader = "raftoral-latest-time"
+    /// The search attribute with the time for which a schedule has started a run.
+    package static let scheduledTimeAttribute = "TemporalScheduledStartTime"
     /// The task queue of all Swift workflows.
     package static let swiftQueue = "raftoral/functions"
     /// The header that carries unread signals to the next run.
@@ -54,6 +58,8 @@ package enum SDKName {
     package static let unfitMarker = "raftoral/unfit"
     /// With `EVENT/NAME`, the signal that discards the unfit signals NAME through that event.
     package static let discardPrefix = "raftoral/discard/"
+    /// With an operation, the marker that says that a cancelled context has not begun it.
+    package static let skippedPrefix = "raftoral/skipped/"
     /// The marker that names the awaited signals.
     package static let waitMarker = "raftoral/wait"
     /// The type of a map's batch, and the name of its signals in both directions.

@@ -57,6 +57,7 @@ struct AppDeclarations: Sendable {
         // Under another name it would be a second schedule, without the pause and the missed times of the first.
         let type = W.formerNames.first ?? W.workflowType
         var declared = DeclaredSchedule(type: type, version: W.version, skipsOverlap: W.schedule.overlap == .skip)
+        declared.keepsLatestTime = W.schedule.overlap != .wait
         switch W.schedule.times {
         case .never: return nil
         case .cron(let text, let timeZone):

@@ -227,6 +227,14 @@ test("only new orders take the patch of a new build", async (t) => {
   equal(process.exitCode, 0);
 });
 
+test("a new order takes the patch of a mended deploy", async (t) => {
+  const app = new App("mended");
+  const order = app.function("order", example("changes").mended);
+  await served(t, app);
+  await result(order, 3);
+  equal(effects().slice(-2), ["charged 3", "mailed receipt for 3"]);
+});
+
 async function checkLimit(t, placeOrder) {
   let isOpen = false;
   t.mock.method(bank, "charge", async (cents) => {
@@ -253,8 +261,8 @@ test("a worker serves clients until SIGTERM", async (t) => {
   t.after(() => process.emit("SIGTERM") && worker);
   await clientMain();
   await checkLimit(t, placeOrder);
-  command("schedule trigger shop/report");
-  await until(() => journal.includes("mailed the daily report"));
+  command("schedule backfill shop/bill --from 2024-02-28T00:00:00Z --to 2024-03-01T00:00:00Z");
+  await until(() => [28, 29].every((day) => journal.includes(`mailed the invoice for 2024-02-${day}`)));
   ok(lines.includes("charging ada") && lines.includes("order-7: charge, attempt 1"));
   match(command("workflow list --query", "Customer = 'ada'"), /order-7/);
   match(command("workflow history order-7 --events"), /binary\/deflated/);

@@ -5,10 +5,11 @@ import { type Body, Definition } from "./client/definition";
 import { disposable } from "./client/disposable";
 import { Limits } from "./client/limits";
 import { ClassDefinition } from "./client/objects";
+import { checkOverlap } from "./client/schedules";
 import { stallingAs, UsageError } from "./errors";
 import type { ConnectOptions, Duration, Schema, ServeOptions } from "./options";
 import { isIsolated } from "./replay/isolation";
-import { checkChoice } from "./replay/operations";
+import { checkChoice, checkFormerNames } from "./replay/operations";
 import { checkRuntime } from "./replay/runtime";
 import type { Carried } from "./stored";
 import type { Connection, Context, DurableFunction, ObjectClass, RemoteObject, Signal, Stored } from "./types";
@@ -23,13 +24,21 @@ import { LazyWorker } from "./worker/lazy";
 import { SERVE_OPTIONS, Worker } from "./worker/worker";
 
 interface FlowOptions<A extends unknown[]> {
+  /**
+   * After a rename, the function also serves the runs, callers and schedules of these names. Its `schedule` stays under the first
+   * of them, and its limits count for each name.
+   */
+  formerNames?: readonly string[];
   /** Gets the arguments of a start, before any schema, and returns what limits count by: `(job) => job.tenant`. */
   key?: (...args: A) => string | number | bigint;
   /** How many runs execute at a time, across all workers. The others wait in the cluster. */
   limit?: number;
   limitPerKey?: number;
-  /** A scheduled time waits while the previous run is open. With "skip" it is left out, which suits a poller. */
-  overlap?: "wait" | "skip";
+  /**
+   * A function with any schedule needs it, for the times of an outage and those while its previous run is open: with "wait" each
+   * gets its run, with "once" the latest one does, and with "skip" none.
+   */
+  overlap?: "wait" | "once" | "skip";
 }
 
 /** @internal What an app needs to know of the test that serves it. */
@@ -63,7 +72,7 @@ export class App {
   private readonly hasDefaultLease: boolean;
   /** @internal */
   readonly onMaxAttempts: "pause" | "fail";
-  /** @internal */
+  /** @internal By their names and their former names. */
   readonly definitions = new Map<string, Definition>();
   /** @internal */
   readonly classes = new Map<string, ClassDefinition>();
@@ -128,19 +137,23 @@ export class App {
     options: FlowOptions<A extends unknown[] ? [...A] : never>,
   ): DurableFunction<{ [K in keyof A]: Stored<A[K]> }, Stored<R>>;
   function(name: string, body: Body, options: Definition["declared"] & FlowOptions<never> = {}): unknown {
-    checkNames(options, ["schema", "schedule", "overlap", "key", "limit", "limitPerKey"]);
+    checkNames(options, ["schema", "schedule", "overlap", "key", "limit", "limitPerKey", "formerNames"]);
     if (!name || typeof body !== "function") throw new UsageError('write app.function("name", async (ctx, input) => …)');
-    this.checkUnused(name);
-    const { key, limit, limitPerKey, overlap = "wait" } = options;
-    if (!["wait", "skip"].includes(overlap))
-      throw new UsageError(`the overlap of ${name} is '${overlap}': give "wait" or "skip"`);
+    checkFormerNames(options.formerNames);
+    const names = new Set([name, ...(options.formerNames ?? [])]);
+    for (const one of names) this.checkUnused(one);
+    const { key, limit, limitPerKey } = options;
+    checkOverlap(name, options.overlap);
     if ((key ?? limitPerKey) !== undefined && typeof key !== "function") {
       throw new UsageError(`${name} needs a function as its key, such as key: (job) => job.tenant`);
     }
     if (limit || limitPerKey) this.checkUnserved(`the limit of ${name}`);
-    this.limits.add(name, "", { limit, limitPerKey });
-    this.definitions.set(name, new Definition(this, name, this.queue, body, options));
-    return this.definition(name);
+    const definition = new Definition(this, name, this.queue, body, options);
+    for (const one of names) {
+      this.limits.add(one, "", { limit, limitPerKey });
+      this.definitions.set(one, definition);
+    }
+    return definition;
   }
 
   /**
@@ -165,12 +178,20 @@ export class App {
     this.serializers.push({ type, ...options });
   }
 
-  /** Declares a function or a Temporal workflow that another app runs. */
+  /** Declares a function or a Temporal workflow that another app runs. `overlap` is for the schedules that this process creates. */
   remote<A extends unknown[] = unknown[], R = unknown>(
     name: string,
-    options: { queue: string; key?: (...args: A) => string | number | bigint },
+    options: {
+      queue: string;
+      key?: (...args: A) => string | number | bigint;
+      overlap?: "wait" | "once" | "skip";
+      formerNames?: readonly string[];
+    },
   ): DurableFunction<A, R> {
-    return new Definition(this, name, options.queue, undefined, { key: options.key }) as DurableFunction<A, R>;
+    const { queue, key, overlap, formerNames } = options;
+    checkFormerNames(formerNames);
+    checkOverlap(name, overlap);
+    return new Definition(this, name, queue, undefined, { key, overlap, formerNames }) as DurableFunction<A, R>;
   }
 
   /**
@@ -258,10 +279,10 @@ export class App {
   }
 
   /**
-   * Replays the open runs and reads the objects' states with this code, and prints what would stall. It changes nothing.
+   * Tries this code on the open runs, the objects' states and the schedules, and prints what would stall. It changes nothing.
    *
    * It takes the options of `serve`. It returns the exit code, and sets `process.exitCode` to it: 0 if nothing would stall,
-   * 3 if something would, and 1 if it could not check everything.
+   * 3 if something would, and 1 if it could not check everything. Changed waits and missing classes are only listed.
    */
   async check(address?: string | readonly string[], options: ServeOptions = {}): Promise<number> {
     checkNames(options, SERVE_OPTIONS);
@@ -327,7 +348,9 @@ export class App {
     if (this.classes.has(name)) {
       throw new UsageError(`the run is no call of ${name}: terminate it, and use an id 'raftoral/object/${name}/KEY/ID'`);
     }
-    const message = `the app '${this.queue}' has no function '${name}': all workers of a queue need the same functions`;
+    const message =
+      `the app '${this.queue}' has no function '${name}': all workers of a queue need the same functions. ` +
+      `After a rename, give the function formerNames: [${JSON.stringify(name)}]`;
     throw stallingAs(new UsageError(message), "UnknownFunction");
   }
 }

@@ -38,6 +38,8 @@ export type Winner<T> = Awaited<T extends (ctx: Context) => infer Result ? Resul
 export interface Context {
   /** The id under which the run was started. */
   readonly id: string;
+  /** The time for which a schedule has started the run, however late it runs. It stays through `continueAsNew`. A child has none. */
+  readonly scheduledTime: Date | undefined;
   /** A logger that is silent during replay. */
   readonly logger: Logger;
   /** Whether the code repeats what it has done before. Use it only to silence logs and metrics, and never to choose a step. */
@@ -77,9 +79,15 @@ export interface Context {
   sleep(span: Duration): Promise<void>;
   /** Waits until handlers or other branches have made the condition true. */
   until(condition: () => boolean): Promise<void>;
-  /** Takes the oldest signal of this name. After `timeout` it returns `default`, or throws `TimedOut`. */
-  receive<T, D>(signal: Signal<T, unknown> | string, options: { timeout: Duration; default: D }): Promise<T | D>;
-  receive<T>(signal: Signal<T, unknown> | string, options?: { timeout?: Duration; default?: T }): Promise<T>;
+  /**
+   * Takes the oldest signal of this name. After `timeout` it returns `default`, or throws `TimedOut`.
+   * Two open waits for one name stall the run, unless both are `shared`. Each signal then goes to the oldest of them.
+   */
+  receive<T, D>(
+    signal: Signal<T, unknown> | string,
+    options: { timeout: Duration; default: D; shared?: boolean },
+  ): Promise<T | D>;
+  receive<T>(signal: Signal<T, unknown> | string, options?: { timeout?: Duration; default?: T; shared?: boolean }): Promise<T>;
   /** Sends a signal to the run with this id. Throws `StepFailed` if none is running. */
   send<S extends Signal<unknown> | string>(id: string, signal: S, ...value: SignalValue<S>): Promise<void>;
   /** Asks the run with this id to cancel, and does not wait for its end. Throws `StepFailed` if there is no such run, unless it is a call. */
@@ -97,7 +105,10 @@ export interface Context {
   undoCall<A extends unknown[]>(fn: BoundMethod<A, unknown>, ...args: A): void;
   /** Runs `block` although this context is cancelled. No cancellation reaches it, and races and sagas wait for it. */
   cleanUp<T>(block: (ctx: Context) => Promise<T>): Promise<T>;
-  /** Throws `Cancelled` if the run is cancelled, or this block has lost its race or failed. Begin queued work with it. */
+  /**
+   * Throws `Cancelled` if the run is cancelled, or this block has lost its race or failed. Call it after a `catch`, and before
+   * queued work: an operation that a cancelled context skips is otherwise reported, because it may be a clean-up.
+   */
   throwIfCancelled(): void;
 
   /** Registers a handler for `Handle.query`. It must not change state, and still responds after the run has ended. */
@@ -123,8 +134,13 @@ export interface Context {
   /** A random number in [0, 1) that is the same on replay. Not for secrets: it can be computed from the history. */
   random(): number;
   uuid(): string;
-  /** Guards a code change: false if the run passed this point before the patch existed. */
-  patched(name: string): boolean;
+  /**
+   * Guards a code change: false if the run passed this point before the patch existed.
+   *
+   * `step` names a step that only the new branch has, and `id` is its id, if it has one. The patch is then also true if the history
+   * has that step and the code has not reached it, as for runs that passed the change without a patch. Each such call decides anew.
+   */
+  patched(name: string, options?: { step: string; id?: StepOptions["id"] }): boolean;
   /** Replaces `patched` once only the new branch remains. A run that has taken the old one stalls. */
   deprecatePatch(name: string): void;
   /** Sets search attributes. `null` removes one. */

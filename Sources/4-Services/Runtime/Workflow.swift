@@ -34,6 +34,9 @@ public protocol Workflow: Sendable, _IntegerVersion {
 
     /// By which the cluster knows it. The name of the type, unless said otherwise.
     static var workflowType: String { get }
+    /// The names that it had in earlier code: `static let formerNames = ["Purchase"]`. It serves the runs, callers and schedules of
+    /// these names, too. Its `schedule` stays under the first one, and its `runLimit` counts for each name.
+    static var formerNames: [String] { get }
     /// From 1. Runs continue with the version that they began with: keep it registered, and give changed steps a new one.
     static var version: UInt32 { get }
     /// What becomes of its steps and activities when their attempts are used up, unless their retry policies say so:
@@ -51,7 +54,8 @@ public protocol Workflow: Sendable, _IntegerVersion {
     /// What limits and rates tell its runs apart by: `static let runKey = WorkflowKey<Job> { $0.customer }`. Without it, a child
     /// has the key of its parent.
     static var runKey: WorkflowKey<Input> { get }
-    /// When the cluster starts it: `static let schedule = WorkflowSchedule.cron("0 9 * * *")`. It must have no input.
+    /// When the cluster starts it: `static let schedule = WorkflowSchedule.cron("0 9 * * *", overlap: .wait)`.
+    /// It must have no input.
     static var schedule: WorkflowSchedule { get }
     /// The queues that its steps name.
     static var stepQueues: [StepQueue] { get }
@@ -71,6 +75,7 @@ extension Workflow {
     public typealias Update<Input: Codable & Sendable, Output: Codable & Sendable> = UpdateDefinition<Input, Output>
 
     public static var workflowType: String { "\(Self.self)" }
+    public static var formerNames: [String] { [] }
     public static var version: UInt32 { UInt32(clamping: integerVersion) }
     public static var onMaxAttempts: OnMaxAttempts? { nil }
     public static var isStrict: Bool { Strictness.standard }

@@ -283,6 +283,11 @@ async def test_only_new_orders_take_the_patch_of_a_new_build(capsys: pytest.Capt
     command("export --out new.jsonl --query", "WorkflowId = 'new'")
     assert raftoral.testing.replay(later, "new.jsonl") == 1
 
+    mended = later.function(changes.mended)
+    async with serve(later):
+        await result(mended, 3)
+    assert effects()[-2:] == ["charged 3", "mailed receipt for 3"]
+
 
 async def check_limit() -> None:
     gate = threading.Event()
@@ -314,8 +319,8 @@ def test_a_worker_serves_clients_until_sigterm(caplog: pytest.LogCaptureFixture)
             await production.client_main()
             assert production.find_receipt("order-7") == "receipt for 900" and production.find_receipt("order-8") is None
             await check_limit()
-            command("schedule trigger shop/report")
-            await until(lambda: "mailed the daily report" in journal)
+            command("schedule backfill shop/bill --from 2024-02-28T00:00:00Z --to 2024-03-01T00:00:00Z")
+            await until(lambda: {"mailed the invoice for 2024-02-28", "mailed the invoice for 2024-02-29"} <= set(journal))
         finally:
             production.on_shutdown()
             os.kill(os.getpid(), signal.SIGTERM)

@@ -4,13 +4,14 @@ import asyncio
 import re
 import uuid
 from datetime import timedelta
-from typing import Any
+from typing import Any, Literal
 
 from .. import _values as values
 from .._errors import CallError, UsageError, ignoring
 from .._wire import schema as pb
 from .._wire.formats import REFERENCES_HEADER
 from .._wire.messages import duration
+from .._wire.names import LATEST_TIME_HEADER
 from .client import Client
 from .functions import Target, is_own
 from .handle import client_of
@@ -21,6 +22,19 @@ from .writes import REPEAT, Write
 REPLACEMENT_COUNT_MAX = 20
 # The longest random pause grows by this with each try.
 _BACKOFF_SECONDS = 0.05
+Overlap = Literal["wait", "once", "skip"]
+_POLICIES = {
+    "wait": pb.SCHEDULE_OVERLAP_POLICY_BUFFER_ALL,
+    "once": pb.SCHEDULE_OVERLAP_POLICY_BUFFER_ONE,
+    "skip": pb.SCHEDULE_OVERLAP_POLICY_SKIP,
+}
+_CHOICES = 'overlap="wait" for a run for each missed time, "once" for one run with the latest, or "skip" for none'
+
+
+def checked_overlap(name: str, overlap: str | None) -> str | None:
+    if overlap not in (None, *_POLICIES):
+        raise UsageError(f"the option overlap of {name} is {overlap!r}: give {_CHOICES}")
+    return overlap
 
 
 def check_cron(function: Target, when: str | timedelta) -> None:
@@ -44,13 +58,21 @@ def spec_of(when: str | timedelta) -> dict[str, object]:
 
 
 def _schedule(function: Target, when: str | timedelta, action: pb.NewWorkflowExecutionInfo) -> pb.Schedule:
-    overlap = pb.SCHEDULE_OVERLAP_POLICY_SKIP if function._skips_overlap else pb.SCHEDULE_OVERLAP_POLICY_BUFFER_ALL
-    return pb.Schedule(spec=spec_of(when), action={"start_workflow": action}, policies={"overlap_policy": overlap})
+    if function._overlap is None:
+        raise UsageError(
+            f"{function.name} is scheduled, but does not say what becomes of the times that it misses in an outage, or while its "
+            f"previous run is open: give app.{'remote' if function._is_remote else 'function'} the option {_CHOICES}"
+        )
+    if function._overlap != "wait":
+        values.put(None, action.header.fields[LATEST_TIME_HEADER])
+    return pb.Schedule(spec=spec_of(when), action={"start_workflow": action}, policies={"overlap_policy": _POLICIES[function._overlap]})
 
 
 def declared_schedule(function: Target, when: str | timedelta) -> pb.CreateScheduleRequest:
     """The memo has the times, by which `store_declared` tells whether the code has changed them."""
     check_cron(function, when)
+    # Under another name it would be a second schedule, without the pause and the missed times of the first.
+    function = function._named(function._former_names[0]) if function._former_names else function
     app, schedule_id = function._app, f"{function._app.queue}/{function.name}"
     key = function._key_of((), {})
     declared = values.pack(str(when) if key is None else f"{when} for {key}").payloads[0]
@@ -86,7 +108,7 @@ async def _describe_own(client: Client, function: Target, id: str) -> pb.Describ
     client.check_caller()
     known = await client.channel.exchange(pb.DescribeSchedule, pb.DescribeScheduleRequest(namespace=client.settings.namespace, schedule_id=id))
     action = known.schedule.action.start_workflow
-    if (action.workflow_type.name, action.task_queue.name) != (function.name, function._queue):
+    if action.workflow_type.name not in function._names or action.task_queue.name != function._queue:
         raise UsageError(
             f"the schedule {id!r} starts '{action.workflow_type.name}' in the queue '{action.task_queue.name}', "
             f"and not '{function.name}' in '{function._queue}': choose another id"
@@ -97,7 +119,7 @@ async def _describe_own(client: Client, function: Target, id: str) -> pb.Describ
 def _check(function: Target, id: str, when: str | timedelta) -> None:
     if unfit := function._options.keys() & {"id", "reuse", "delay", "signal"}:
         raise UsageError(f"the schedule {id!r} cannot have the option {min(unfit)}, which is for a single start: leave it out")
-    if id == f"{function._queue}/{function.name}":
+    if id in (f"{function._queue}/{name}" for name in function._names):
         raise UsageError(f"the id {id!r} is reserved for the schedule that the function declares: choose another one")
     if not isinstance(when, str | timedelta):
         raise UsageError(
@@ -108,13 +130,14 @@ def _check(function: Target, id: str, when: str | timedelta) -> None:
 
 
 async def set_schedule(client: Client, function: Target, id: str, when: str | timedelta, given: Input) -> "ScheduleHandle":
-    """A schedule that exists keeps its pause and its policies."""
+    """A schedule that exists keeps its pause, and its policies other than the overlap."""
     _check(function, id, when)
     action = pb.NewWorkflowExecutionInfo(
         workflow_id=id, input=given.arguments, workflow_task_timeout=duration(function._app._task_lease), **function._start_fields(given.key)
     )
     if is_own(function):
         values.put(None, action.header.fields[REFERENCES_HEADER])
+    schedule = _schedule(function, when, action)
     await function._app._limits.declare(client)
     with Write("the change of", id, REPEAT, "schedule"):
         for count in range(1, REPLACEMENT_COUNT_MAX + 1):
@@ -122,7 +145,7 @@ async def set_schedule(client: Client, function: Target, id: str, when: str | ti
                 known = None
                 with ignoring("NOT_FOUND"):
                     known = await _describe_own(client, function, id)
-                await _store(client, id, _schedule(function, when, action), known)
+                await _store(client, id, schedule, known)
                 break
             except CallError as error:
                 if count == REPLACEMENT_COUNT_MAX or error.code not in ("ALREADY_EXISTS", "NOT_FOUND", "FAILED_PRECONDITION"):
@@ -136,9 +159,10 @@ async def _store(client: Client, id: str, schedule: pb.Schedule, known: pb.Descr
     if known is None:
         await client.call(pb.CreateSchedule, pb.CreateScheduleRequest(schedule=schedule, **fields))
     else:
+        merged = pb.Schedule(spec=schedule.spec, action=schedule.action, state=known.schedule.state, policies=known.schedule.policies)
+        merged.policies.overlap_policy = schedule.policies.overlap_policy
         # Without the token, the update could undo a pause that came after the read.
-        schedule = pb.Schedule(spec=schedule.spec, action=schedule.action, state=known.schedule.state, policies=known.schedule.policies)
-        await client.call(pb.UpdateSchedule, pb.UpdateScheduleRequest(schedule=schedule, conflict_token=known.conflict_token, **fields))
+        await client.call(pb.UpdateSchedule, pb.UpdateScheduleRequest(schedule=merged, conflict_token=known.conflict_token, **fields))
 
 
 class ScheduleHandle:

@@ -21,7 +21,7 @@ from .._wire.names import PROGRESS_MEMO
 from . import results
 from .blocks import Saga
 from .branches import await_cancellation
-from .calls import Calls, as_child, begin_child, must_be_awaited, read_state
+from .calls import Calls, as_child, begin_child, must_be_awaited, read_state, wait_must_be_awaited
 from .definitions import ClassDefinition, Readable, TypedDefinition
 from .held_lines import holdable
 from .inputs import pack_for_start
@@ -30,6 +30,7 @@ from .loop import current_task
 from .maps.batches import Batches
 from .maps.plan import plan_map
 from .operations import TIMER_SECONDS_MIN, CancelRequest, now
+from .options import counted_name, first_unreached, id_text, step_name
 from .run import ContinueAsNew, Run
 from .saga import SagaState, is_within_saga
 from .signals import NOTHING, awaited_names
@@ -60,6 +61,14 @@ class Context(Calls):
         """The id under which the run was started."""
         return self._run.workflow_id
 
+    @property
+    def scheduled_time(self) -> datetime | None:
+        """The time in UTC for which a schedule has started the run, however late it runs. None: no schedule has started it.
+
+        It stays through `continue_as_new`. A child has none, so pass it as an argument.
+        """
+        return self._run.scheduled_time
+
     @functools.cached_property
     def logger(self) -> logging.LoggerAdapter[logging.Logger]:
         """A logger that is silent during replay. Its records have `workflow_id`."""
@@ -72,6 +81,7 @@ class Context(Calls):
         """Whether the code repeats what it has done before. Use it only to silence logs and metrics, and never to choose a step."""
         return running_loop() is self._run and self._run.is_repeating()
 
+    @wait_must_be_awaited
     async def sleep(self, span: Duration) -> None:
         """Sleeps durably for a number of seconds or a `timedelta`. No worker is needed while it sleeps."""
         if self._run.is_abandoned:
@@ -83,6 +93,7 @@ class Context(Calls):
         """For a time that has passed, asyncio starts no timer. Another length would then add or remove a wait."""
         return max(seconds(span), TIMER_SECONDS_MIN) if self._run.rules.extends_waits else seconds(span)
 
+    @wait_must_be_awaited
     async def now(self) -> datetime:
         """The server's time in UTC. It is recorded as a step, so a replay gets the same value."""
         return datetime.fromisoformat(await self._step(now, (), {}, None, contextvars.copy_context()))
@@ -101,15 +112,21 @@ class Context(Calls):
         return UUID(run.key(f"uuid-{run.draws.next(run, kind)}"))
 
     @overload
-    async def receive(self, name: str, type: type[R], *, timeout: Duration | None = None) -> R: ...
+    async def receive(self, name: str, type: type[R], *, timeout: Duration | None = None, shared: bool = False) -> R: ...
     @overload
-    async def receive(self, name: str, type: type[R], *, timeout: Duration, default: D) -> R | D: ...
+    async def receive(self, name: str, type: type[R], *, timeout: Duration, default: D, shared: bool = False) -> R | D: ...
     @overload
-    async def receive(self, name: str, type: Any = Any, *, timeout: Duration | None = None, default: Any = ...) -> Any: ...
-    async def receive(self, name: str, type: Any = Any, *, timeout: Duration | None = None, default: Any = _MISSING) -> Any:
+    async def receive(
+        self, name: str, type: Any = Any, *, timeout: Duration | None = None, default: Any = ..., shared: bool = False
+    ) -> Any: ...
+    @wait_must_be_awaited
+    async def receive(
+        self, name: str, type: Any = Any, *, timeout: Duration | None = None, default: Any = _MISSING, shared: bool = False
+    ) -> Any:
         """Takes the oldest signal of this name, or waits for one. After `timeout` it returns `default`, or raises `TimedOut`.
 
         While it has only signals that do not fit `type`, the run is stuck, and no timeout ends the wait.
+        Two open waits for one name stall the run, unless both are `shared`. Each signal then goes to the oldest of them.
         """
         run = self._run
         if run.is_abandoned:
@@ -128,7 +145,7 @@ class Context(Calls):
             async with limit or contextlib.nullcontext():
                 run.timed_signal = None
                 while value is NOTHING:
-                    await run.signals.arrival(run, name, calling_line(), reasons)
+                    await run.signals.arrival(run, name, calling_line(), reasons, shared)
                     value = run.signals.take(run, name, type, reasons)
         except (TimeoutError, asyncio.CancelledError) as error:
             # Before Python 3.11.3, `asyncio.timeout` raises `CancelledError` in a task that has been cancelled earlier.
@@ -203,6 +220,7 @@ class Context(Calls):
         await (child := begin_child(self._run, definition, args, kwargs, False))
         return child.workflow_id
 
+    @wait_must_be_awaited
     async def read(self, objects: Readable[R], key: str, /) -> R:
         """Returns the last stored state of an object, or that of a new key. It is recorded as a step, and waits for no call."""
         if self._run.is_abandoned:
@@ -235,10 +253,23 @@ class Context(Calls):
         """
         return Saga(SagaState(self._run, is_detached=detached))
 
-    def patched(self, name: str) -> bool:
-        """Guards a code change: False if the run passed this point before the patch existed. Constant within a run."""
-        self._run.check_access()
-        return self._run.patches.ask(self._run, name)
+    def patched(self, name: str, *, step: str | Callable[..., object] | None = None, id: str | int | UUID | None = None) -> bool:
+        """Guards a code change: False if the run passed this point before the patch existed. Without `step`, constant within a run.
+
+        `step` is the name or the function of a step that only the new branch has, and `id` its id, if it has one. The patch is then
+        also true if the history has that step and the code has not reached it, as for runs that passed the change without a patch.
+        Each such call decides anew: `if ctx.patched("add-mail", step="mail", id=order.id): ...`.
+        """
+        run = self._run
+        run.check_access()
+        if step is not None:
+            step, step_id = step if isinstance(step, str) else step_name(run, step), None if id is None else id_text(run, id)
+            return run.patches.ask_with_step(run, (name, counted_name(step), step_id), bool(first_unreached(run, step, step_id)))
+        if id is not None:
+            run.refuse(f"the patch '{name}' has an id, which is that of a step: also give it step=")
+        if not (answer := run.patches.ask(run, name)):
+            run.patches.last_declined = name, run.read_id
+        return answer
 
     def deprecate_patch(self, name: str) -> None:
         """Replaces `patched` once only the new branch remains. A run that has taken the old one stalls."""
@@ -290,6 +321,7 @@ class Context(Calls):
         """Whether the history has become long, and no update is running."""
         return self._run.seems_long and not self._run.updates.are_running()
 
+    @wait_must_be_awaited
     async def wait_for_updates(self) -> None:
         """Waits until no handler of an update is running."""
         self._run.check_access()

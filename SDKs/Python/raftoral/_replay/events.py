@@ -12,6 +12,7 @@ from .._wire.names import (
     MAP_NAME,
     PAUSE_SOURCE,
     PROGRESS_MEMO,
+    SCHEDULED_TIME_ATTRIBUTE,
     START_HEADER,
     STATE_NAME,
     STREAM_SIGNAL,
@@ -67,7 +68,7 @@ def _inherit(run: Run, attributes: pb.SearchAttributes) -> None:
     for name, payload in attributes.indexed_fields.items():
         if payload.data in (b"", b"null"):
             run.attributes.pop(name, None)
-        elif not name.startswith(_SERVER_ATTRIBUTES):
+        elif name == SCHEDULED_TIME_ATTRIBUTE or not name.startswith(_SERVER_ATTRIBUTES):
             run.attributes[name] = payload
 
 

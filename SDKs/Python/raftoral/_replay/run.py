@@ -12,6 +12,7 @@ from typing import Any
 from .. import _values as values
 from .._errors import UsageError, business_failure, quoting
 from .._values import failure_of, key_attribute, stored_key
+from .._values.attributes import scheduled_time
 from .._wire import schema as pb
 from .._wire.codec import SALT_HEADER, TRACE_HEADER
 from .._wire.formats import FORMAT_HEADERS, has_format_header
@@ -29,6 +30,7 @@ from .maps.messages import MapState
 from .objects.holder import Holder
 from .operations import Timer
 from .order import Order
+from .past import Past
 from .patches import Patches
 from .signals import Signal, Signals
 from .state import RunState
@@ -94,6 +96,8 @@ class Run(RunState):
     was_woken_from_outside = False
     wakeup_count = 0
     result_hint: Any = Any
+    # Only a replay has it.
+    past: Past | None = None
     # Only the call of an object has it.
     holder: Holder | None = None
     # The ids of the objects that it holds, or an ancestor that waits for it.
@@ -129,6 +133,11 @@ class Run(RunState):
         return Patches()
 
     @functools.cached_property
+    def kept_names(self) -> dict[tuple[str, ...], str]:
+        """The name that the run keeps for a renamed step, child or map, by its kind and all its names."""
+        return {}
+
+    @functools.cached_property
     def maps(self) -> MapState:
         return MapState()
 
@@ -142,6 +151,7 @@ class Run(RunState):
             self.has_timeout |= 0 < (timeout := getattr(started, name)).seconds + timeout.nanos / 1e9 < _ENDLESS_SECONDS
         if started.HasField("search_attributes"):
             self.flow_key = stored_key(started.search_attributes)
+            self.scheduled_time = scheduled_time(started.search_attributes)
         if started.HasField("header") and (fields := started.header.fields):
             if TRACE_HEADER in fields:
                 self.start_header = pb.Header(fields={TRACE_HEADER: fields[TRACE_HEADER]})
@@ -203,6 +213,8 @@ class Run(RunState):
             sys.set_asyncgen_hooks(begin, finalize)
         if not self.is_evicted and (complaint := self.unawaited.find_dropped(self.is_failing)):
             self.stall(complaint)
+        if self.signals.crowded_names and not self.is_evicted and not self.main.done():
+            self.signals.check_open_waits(self)
         if holder:
             holder.set_seal(is_open=self.is_evicted or self.is_over())
 
@@ -387,9 +399,12 @@ class Run(RunState):
             values.put(carried.SerializeToString(), header.fields[SIGNALS_HEADER])
         fields = self.attributes | key_attribute(self.flow_key if key is None else key)
         attributes = {"indexed_fields": fields} if fields else None
+        # A run that has begun under a former name continues under today's.
+        renamed = {"name": self.function.name} if self.function._former_names else None
         return command(
-            "continue_as_new_workflow_execution", input=arguments, header=header, search_attributes=attributes, memo=self.memo
-        )
+            "continue_as_new_workflow_execution", input=arguments, header=header, search_attributes=attributes, memo=self.memo,
+            workflow_type=renamed,
+        )  # fmt: skip
 
     def evict(self) -> None:
         self.is_eviction_due = bool(self.hold_count)

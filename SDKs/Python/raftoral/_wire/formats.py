@@ -110,6 +110,10 @@ class Format:
         self.keeps_sent_keys = since_4 and is_strict
         # Slots and other attributes beside the fields count as parts of a value, and a model knows which extra fields it was given.
         self.sees_all_attributes = since_4
+        # Two open waits for one signal stall the run, unless both are shared.
+        self.checks_open_waits = since_4
+        # A wait, a read or `ctx.now` that is never awaited stalls the run, as a step does.
+        self.checks_unawaited_waits = since_4
 
         # These are all that the option `strict` decides: values that lose a part, and repeated steps without ids.
         self.refuses_losses = is_strict

@@ -19,7 +19,18 @@ import { planMap } from "./maps/plan";
 import { isCallable, PlannedCall, Read } from "./objects/calls";
 import type { Holder } from "./objects/holder";
 import { type Branch, Operation } from "./operation";
-import { Activity, CANCEL_PREFIX, Child, checkOptions, checkStep, delayOf, isWithinSaga, Step, Wait } from "./operations";
+import {
+  Activity,
+  CANCEL_PREFIX,
+  Child,
+  checkId,
+  checkOptions,
+  checkStep,
+  delayOf,
+  isWithinSaga,
+  Step,
+  Wait,
+} from "./operations";
 import { checkTakesContext, innermost, ownerOf } from "./ownership";
 import { showProgress } from "./progress";
 import { race } from "./races";
@@ -37,7 +48,9 @@ const TIMEOUT_REMEDY =
 
 type Options = StepOptions & { schema?: Schema<unknown> };
 
-type Call = Exclude<keyof Context, "id" | "logger" | "isReplaying" | "shouldContinueAsNew">;
+type ReceiveOptions = { timeout?: Duration; default?: unknown; shared?: boolean };
+
+type Call = Exclude<keyof Context, "id" | "scheduledTime" | "logger" | "isReplaying" | "shouldContinueAsNew">;
 
 /** The calls that return no promise. Like all others, these belong to a block. */
 const BLOCK_CALLS: Call[] = ["undo", "undoCall", "throwIfCancelled"];
@@ -104,6 +117,11 @@ class RunContext implements Context {
     return this.#run.workflowId;
   }
 
+  get scheduledTime(): Date | undefined {
+    const time = this.#run.scheduledMilliseconds;
+    return time === undefined ? undefined : new Date(time);
+  }
+
   get logger(): Logger {
     return this.#run.logger;
   }
@@ -123,7 +141,7 @@ class RunContext implements Context {
       return undo === undefined ? this.step(name, body, others) : boundStep(run, this.#scope, name, body, others, undo).promise;
     }
     checkStep(run, name, body, options);
-    const identity = run.identify(name, options?.id);
+    const identity = run.identify(run.recordedName(name, options), options?.id);
     run.offerKey(identity);
     const step = new Step(run, identity, name, body, options ?? {});
     step.schema = options?.schema;
@@ -138,7 +156,7 @@ class RunContext implements Context {
     if ((options.queue ?? run.queue) === run.queue)
       run.refuse(`Temporal's workers have their own queue: give ${name} the option queue`);
     const input = run.store(args, `the input of ${name}`);
-    const activity = new Activity(run, run.identify(name).place, name, options, input);
+    const activity = new Activity(run, run.identify(run.recordedName(name, options)).place, name, options, input);
     return Object.assign(activity, { schema: options.schema, inputByteCount: sizeOf(input) }).promise;
   }
 
@@ -159,6 +177,11 @@ class RunContext implements Context {
     }
     if (!isStartable(fn))
       run.refuse("a child is what app.function or app.remote returns, or method.of(key): run other code with ctx.step");
+    return this.#beginFunction(run.asRecorded(fn, "child"), args, isAwaited);
+  }
+
+  #beginFunction(fn: Startable, args: unknown[], isAwaited: boolean): Promise<never> {
+    const run: Run = this.#run;
     const control = run.nextId(`child ${fn.name}`);
     // The parent's own id would grow with each generation. A reset starts a child with a generated id again.
     const { id = `${fn.name}-${uuid5(run.originalId, control)}`, reuse = !fn.chosen.id, delay } = fn.chosen;
@@ -180,7 +203,7 @@ class RunContext implements Context {
     if (isCallable(fn)) run.refuse(`ctx.map cannot run the method ${fn.name}: map a function that calls it with ctx.child`);
     if (!isStartable(fn))
       run.refuse("ctx.map runs a durable function for each item: declare one with app.function, and call ctx.step there");
-    return new Batches(run, planMap(run, fn, items, options)).open();
+    return new Batches(run, planMap(run, run.asRecorded(fn, "map"), items, options)).open();
   }
 
   read(objects: unknown, key: string): Promise<never> {
@@ -205,19 +228,21 @@ class RunContext implements Context {
     return wait.promise;
   }
 
-  receive(signal: Signal<unknown> | string, options: { timeout?: Duration; default?: unknown } = {}): Promise<never> {
+  receive(signal: Signal<unknown> | string, options: ReceiveOptions = {}): Promise<never> {
     const run = this.#run;
     const { name, schema }: Signal<unknown> = typeof signal === "string" ? { name: signal } : signal;
-    checkNames(options, ["timeout", "default"]);
+    checkNames(options, ["timeout", "default", "shared"]);
     const span = options.timeout === undefined ? undefined : milliseconds(options.timeout);
     // A stack trace is costly, and nobody sees the line of a wait that ends at once.
     const endsAtOnce = !schema && !run.polled.size && run.signals.has(name);
     const wait = new Wait(run, `receive ${name}`, endsAtOnce ? () => "" : callerOf(this.receive), span);
     wait.signalName = name;
+    wait.isShared = options.shared === true;
     wait.schema = schema;
     wait.expire = () =>
       wait.end(options.default, !("default" in options) && new TimedOut(`the signal '${name}' has not arrived in time`));
     wait.poll = () => run.signals.offer(name, wait);
+    run.signals.hasNewWait = true;
     run.polled.add(wait);
     return wait.promise;
   }
@@ -272,7 +297,7 @@ class RunContext implements Context {
   throwIfCancelled(): void {
     const scope = this.#run.scope();
     if (!(scope ? scope.isCancelled || scope.isCancelledAbove() : this.#run.isCancelRequested)) return;
-    scope?.noteCancelled();
+    (scope ?? this.#run).noteCancelled();
     this.#run.noteTold(scope);
     throw new Cancelled("the work was cancelled");
   }
@@ -308,8 +333,15 @@ class RunContext implements Context {
     return uuid5(run.originalId, run.seen ? `uuid-${run.seen.draw(kind, run.isReplaying)}` : run.nextId("uuid"));
   }
 
-  patched(name: string): boolean {
-    return this.#run.patches.ask({ id: name });
+  patched(name: string, options?: { step: string; id?: StepOptions["id"] }): boolean {
+    const run: Run = this.#run;
+    if (!options) return run.patches.ask({ id: name });
+    checkNames(options, ["step", "id"]);
+    const { step, id } = options;
+    if (!step || typeof step !== "string") run.refuse(`the patch '${name}' needs the name of its step, as in { step: "mail" }`);
+    checkId(run, step, id);
+    const stepId = id === undefined ? null : storable(String(id));
+    return run.patches.askWithStep(name, run.countedName(step), stepId, run.firstUnreached(step, id) !== undefined);
   }
 
   deprecatePatch(name: string): void {

@@ -11,8 +11,9 @@ import type { Payload, Payloads, StartWorkflowExecutionRequest } from "../wire/s
 export interface Startable {
   readonly name: string;
   readonly body?: (ctx: Context, ...args: unknown[]) => Promise<unknown>;
-  readonly declared: { schema?: Schema<unknown>; limit?: number; limitPerKey?: number };
+  readonly declared: { schema?: Schema<unknown>; limit?: number; limitPerKey?: number; formerNames?: readonly string[] };
   readonly chosen: StartOptions;
+  named(name: string): Startable;
   keyOf(args: readonly unknown[]): string | undefined;
   startFields(workflowId: string, input?: Payloads, mayRepeat?: boolean, key?: string): Init<StartWorkflowExecutionRequest>;
 }
@@ -53,6 +54,8 @@ export interface Host {
     readonly clients: { inStepOf<T>(worker: object, body: () => T): T };
   };
   readonly logger: Logger;
+  /** It belongs to a test, or to `raftoral dev`. */
+  readonly findsMistakes?: boolean;
   readonly client?: {
     readonly limits: typeof USUAL_LIMITS;
     readonly settings: {

@@ -4,7 +4,7 @@ import { Cancelled, Failed, intended, stallingAs, Unfit, UsageError } from "../e
 import { printable } from "../text";
 import type { Context } from "../types";
 import { failureOf } from "../values/failures";
-import { keyAttribute, storedKey } from "../wire/attributes";
+import { keyAttribute, scheduledTime, storedKey } from "../wire/attributes";
 import { SALT_HEADER, TRACE_HEADER } from "../wire/codec";
 import { lengthOf } from "../wire/durations";
 import { FORMAT_HEADERS } from "../wire/formats";
@@ -94,6 +94,7 @@ export class Run extends RunState {
     this.name = started.workflowType.name;
     this.queue = started.taskQueue.name;
     this.flowKey = storedKey(started.searchAttributes);
+    this.scheduledMilliseconds = scheduledTime(started.searchAttributes);
     this.startTrace = trace;
     // A worker that traces has set that of the run's own span.
     if (trace) this.header ??= { fields: { [TRACE_HEADER]: trace } };
@@ -303,6 +304,15 @@ export class Run extends RunState {
     const carried = this.signals.carried();
     if (carried) header.fields[SIGNALS_HEADER] = carried;
     const indexedFields = { ...this.attributes, ...keyAttribute(this.nextKey ?? this.flowKey) };
-    return command("continueAsNewWorkflowExecution", { input, header, memo: this.memo, searchAttributes: { indexedFields } });
+    // A run that has begun under a former name continues under today's.
+    const { name } = this.host.app.definition(this.name);
+    const workflowType = name === this.name ? undefined : { name };
+    return command("continueAsNewWorkflowExecution", {
+      workflowType,
+      input,
+      header,
+      memo: this.memo,
+      searchAttributes: { indexedFields },
+    });
   }
 }

@@ -90,6 +90,10 @@ export class Format {
   readonly holdsLateSignals = this.number >= 4;
   /** It counts as a loss if a second copy of a class misses its serializer, or if a `Date` has a property. */
   readonly findsAllLosses = this.number >= 4;
+  /** A cancelled context begins nothing. Without this, a cancellation of the run arrives once, and a loser that continues stalls. */
+  readonly skipsAfterCancellation = this.number >= 4;
+  /** Two open waits for one signal stall the run, unless both are shared. */
+  readonly checksOpenWaits = this.number >= 4;
 
   /** A value that would lose a part is refused. */
   readonly refusesLosses = this.isStrict;

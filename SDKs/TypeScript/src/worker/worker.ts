@@ -60,6 +60,7 @@ export class Worker implements Host {
   readonly steps: Steps;
   readonly runs: Runs;
   isStopping = false;
+  findsMistakes = false;
   private readonly queues = queuesOf(this.app, this.options);
   private readonly grace = milliseconds(this.options.grace ?? "20s");
   private readonly polls: Polls<"PollWorkflowTaskQueue">[] = [];
@@ -122,8 +123,10 @@ export class Worker implements Host {
   /** Calls `serves` before the first step can begin. */
   async start(serves: () => void): Promise<void> {
     for (const name of this.app.classes.keys()) await this.client.requireObjects(name, CONNECT_MILLISECONDS);
+    // The worker of a test declares no schedule, but refuses the same mistakes.
+    const declared = [...new Set(this.app.definitions.values())].flatMap((one) => one.declaration() ?? []);
+    const schedules = this.isDeployed ? declared : [];
     await this.app.limits.declare(this.client);
-    const schedules = this.isDeployed ? [...this.app.definitions.values()].flatMap((one) => one.declaration() ?? []) : [];
     const sender = { workerKey: this.isDeployed ? this.key : "", stepQueues: [...this.app.stepQueues] };
     const declarations = new Declarations(this.client, { ...this.app.limits.request(), ...sender, schedules });
     this.declarations = declarations;
@@ -137,7 +140,9 @@ export class Worker implements Host {
     this.client.worker = this;
     const names = { queues: this.queues, objects: this.app.classes.keys(), functions: this.app.definitions.keys() };
     if (this.isDeployed) this.presence = new Presence(this, names);
-    if (this.client.limits.findsMistakes || !this.isDeployed) this.unwatch = watchGlobals(this);
+    this.findsMistakes = this.client.limits.findsMistakes || !this.isDeployed;
+    this.runs.cache.forcesReplays = this.findsMistakes && this.options.cache === undefined;
+    if (this.findsMistakes) this.unwatch = watchGlobals(this);
     this.timers = [
       setInterval(() => this.tick(), TICK_MILLISECONDS),
       setInterval(() => this.client.learnLimits(), LIMITS_MILLISECONDS),

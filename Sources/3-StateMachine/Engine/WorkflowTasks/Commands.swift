@@ -48,6 +48,7 @@ struct WorkerCommands {
                     markerName: marker.markerName, details: marker.details, workflowTaskCompletedEventID: completedID,
                     header: marker.header, failure: marker.failure), change, userMetadata: metadata)
             run.sdk.didRecord(marker: marker.markerName, eventID)
+            run.activities.didRecord(marker: marker.markerName, change)
             if marker.markerName == CallPart.stateName { outcome.objectState = marker.details["state"] ?? [] }
             if let eventIDs = marker.unreadSignalEventIDs { outcome.unreadSignalEventIDs = eventIDs }
             if change.injectedBugs.contains(.storesStatesAtOnce) {

@@ -240,16 +240,21 @@ extension Execution {
             isRepaired: whole?.isRepaired == true, followsContract: whole?.followsContract == true,
             eventCount: UInt64(clamping: isRunning ? lastingEventCount : state.eventCount),
             resetRunUUID: state.resetRunID, storesAttempts: whole?.storesAttempts == true)
+        description.scheduledMilliseconds = whole?.scheduledMilliseconds ?? 0
         if description.followsContract { description.objects = whole?.objects }
         return description
     }
 
-    /// With the names of its cancelled steps that may have acted.
+    /// With the names of its cancelled steps that may have acted, and of the operations that it has skipped.
     private var describedAttributes: [String: Payload] {
         var all = searchAttributes
-        guard !state.reportedSteps.isEmpty else { return all }
-        let names = Temporal.Payload(text: state.reportedSteps.joined(separator: ", "), type: "Text")
-        all["RaftoralAbandonedSteps"] = Payload(data: names.data)
+        let lists = [
+            ("RaftoralAbandonedSteps", state.reportedSteps.filter { $0.skippedOperation == nil }),
+            ("RaftoralSkippedOperations", state.reportedSteps.compactMap(\.skippedOperation)),
+        ]
+        for (key, names) in lists where !names.isEmpty {
+            all[key] = Payload(data: Temporal.Payload(text: names.joined(separator: ", "), type: "Text").data)
+        }
         return all
     }
 

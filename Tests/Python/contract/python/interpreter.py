@@ -124,6 +124,12 @@ class Scope:
     async def on_step(self, node, label):
         identity = node.get("prefix", "") + label
         options = {"name": node["name"], "id": identity} if "name" in node else {"name": identity}
+        if condition := node.get("condition"):
+            if not self.ctx.patched(condition["patch"], step=condition["step"], id=identity if condition["hasID"] else None):
+                return
+            if condition["unless"] and self.ctx.patched(condition["unless"]):
+                return
+        options |= {"former_names": node["formerNames"]} if "formerNames" in node else {}
         options |= {"attempts": node.get("attempts", 1000), "backoff": node.get("backoff", 50) / 1000, "backoff_max": 2}
         options |= {"on_max_attempts": node.get("afterwards", "pause")}
         if "timeout" in node:
@@ -148,8 +154,14 @@ class Scope:
         self.seen[label] = await self.ctx.receive(node["label"], str, **limit)
 
     async def on_poll(self, node, label):
+        if node.get("form") == "shared":
+            first, second = await asyncio.gather(*(self.ctx.receive(node["label"], str, shared=True) for _ in range(2)))
+            self.seen[label] = first if second == "2" else f"{first} and {second}"
+            return
         wait = asyncio.ensure_future(self.ctx.receive(node["label"], str))
         await asyncio.wait([wait], timeout=node["ms"] / 1000)
+        if node.get("form") == "cancelled":
+            wait.cancel()
         self.seen[label] = wait.result() if wait.done() else await self.ctx.receive(node["label"], str)
 
     async def on_fail(self, node, label):

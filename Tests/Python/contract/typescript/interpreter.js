@@ -75,7 +75,16 @@ function rethrowUnlessFailed(error) {
 const OPERATIONS = {
   async step({ ctx, name, seen, isInSaga }, node, label) {
     const identity = (node.prefix ?? "") + label;
-    const options = { attempts: node.attempts ?? 1000, backoff: node.backoff ?? 50, backoffMax: 2000 };
+    if (node.condition) {
+      const { patch, step, hasID, unless } = node.condition;
+      if (!ctx.patched(patch, { step, id: hasID ? identity : undefined }) || (unless && ctx.patched(unless))) return;
+    }
+    const options = {
+      formerNames: node.formerNames,
+      attempts: node.attempts ?? 1000,
+      backoff: node.backoff ?? 50,
+      backoffMax: 2000,
+    };
     options.onMaxAttempts = node.afterwards ?? "pause";
     if (node.name) options.id = identity;
     if (node.timeout) options.timeout = node.timeout;
@@ -92,6 +101,15 @@ const OPERATIONS = {
     seen[label] = await ctx.receive(node.label, node.ms ? { timeout: node.ms, default: "none" } : {});
   },
   async poll({ ctx, seen }, node, label) {
+    if (node.form === "shared") {
+      const [first, second] = await Promise.all([1, 2].map(() => ctx.receive(node.label, { shared: true })));
+      seen[label] = second === "2" ? first : `${first} and ${second}`;
+      return;
+    }
+    if (node.form === "cancelled") {
+      seen[label] = (await ctx.race([ctx.receive(node.label), ctx.sleep(node.ms)])) ?? (await ctx.receive(node.label));
+      return;
+    }
     let value;
     const wait = ctx.receive(node.label).then((received) => {
       value = received;

@@ -66,6 +66,9 @@ class Function(Startable[P, R_co]):
     def options(self, **options: Unpack[StartOptions]) -> "Function[P, R_co]":
         """Returns the function with options for `start` or `Context.child`: `buy.options(id="order-7").start(order)`."""
         check_names(options, StartOptions)
+        if options.get("delay") is not None:
+            # A time that has passed is due.
+            options["delay"] = max(seconds(options["delay"]), 0)
         changed: Function[P, R_co] = self._copy_as(Function)
         changed._options = self._options | options
         return changed

@@ -42,6 +42,8 @@ export interface Signal<Received, Sent = Received> {
 export interface StartOptions<T = unknown> {
   id?: string;
   reuse?: boolean;
+  /** A child gets the outcome of the run that has its `id`, if that stands for the same request. A client's start always does. */
+  join?: boolean;
   delay?: Duration;
   timeout?: Duration;
   priority?: number;
@@ -50,6 +52,13 @@ export interface StartOptions<T = unknown> {
   signal?: readonly [Signal<unknown, T> | string, T];
   /** The id of that signal, which then acts once. It needs the option `id`. */
   signalId?: string;
+}
+
+export interface MapOptions<T> {
+  /** The items that run at a time: 1 to 1,000. */
+  limit: number;
+  /** The keys of an item follow from this id, and not from its value. */
+  id?: (item: T) => string | number | bigint;
 }
 
 /** The options of an object's call. An `id` belongs to its key, and acts once. A delayed call holds no key until it is due. */

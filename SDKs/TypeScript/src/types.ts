@@ -1,6 +1,6 @@
 // What functions, steps and callers can do.
 
-import type { Attempt, CallOptions, Duration, Logger, Schema, Signal, StartOptions, StepOptions } from "./options";
+import type { Attempt, CallOptions, Duration, Logger, MapOptions, Schema, Signal, StartOptions, StepOptions } from "./options";
 import type { PageOptions, RunDescription, RunFilter, RunInfo, RunPage, ScheduleHandle, Status } from "./runs";
 import type { Carried, Stored } from "./stored";
 
@@ -72,7 +72,7 @@ export interface Context {
    * Runs `fn` as a child for each of up to 250,000 items, at most `limit` (1 to 1,000) at a time, and returns the results in
    * order. Throws the `RunFailed` of the first item that fails, once no item is running.
    */
-  map<T, R>(fn: DurableFunction<[item: T], R>, items: Iterable<T>, options: { limit: number }): Promise<R[]>;
+  map<T, R>(fn: DurableFunction<[item: T], R>, items: Iterable<T>, options: MapOptions<T>): Promise<R[]>;
   /** Returns the last stored state of a key. It is a step, so a replay gets the same state. */
   read<S>(objects: ObjectClass<S> | RemoteObject<S>, key: string): Promise<S>;
 

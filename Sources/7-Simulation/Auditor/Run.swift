@@ -44,7 +44,7 @@ package struct Run {
         }
 
         /// The child gets the run that its id has already, or is refused.
-        var mayJoin: Bool { child.map { Temporal.text(ofHeader: "raftoral-join", in: $0.header) != nil } ?? false }
+        var mayJoin: Bool { child.map { Temporal.text(ofHeader: SDKName.joinHeader, in: $0.header) != nil } ?? false }
 
         var signal: Temporal.SignalExternalWorkflowExecutionInitiatedEventAttributes? {
             if case .signalExternalWorkflowExecutionInitiatedEventAttributes(let signal) = begin.attributes {
@@ -83,7 +83,7 @@ package struct Run {
             case .childWorkflowExecutionStartedEventAttributes(let child):
                 if let place = places[child.initiatedEventID] {
                     steps[place].childRunID = child.workflowExecution?.runID
-                    steps[place].isJoined = Temporal.text(ofHeader: "raftoral-join", in: child.header) == "\"joined\""
+                    steps[place].isJoined = Temporal.text(ofHeader: SDKName.joinHeader, in: child.header) == "\"joined\""
                 }
             case .activityTaskStartedEventAttributes(let start):
                 if let place = places[start.scheduledEventID] { steps[place].attempt = start.attempt }

@@ -120,6 +120,7 @@ class Generator:
                 return self.node(op, body=[self.step(context, "succeed")], otherwise=self.sequence(inner._replace(depth=0), 0, 1))
         inner = inner._replace(is_in_saga=False, is_in_child=True, is_alone=False)
         forms = [{}, {}, {}, {"detached": True}, {"again": "same"}, {"detached": True, "again": "same"}]
+        forms = [form | {"joins": True} if "again" in form and self.chance(0.5) else form for form in forms]
         return self.node(op, body=self.sequence(inner), **self.random.choice(forms))
 
     def blocker(self):
@@ -136,7 +137,7 @@ class Generator:
             case "poll":
                 return self.node(kind, ms=50, **self.random.choice([{}, {}, {"form": "cancelled"}, {"form": "shared"}]))
             case "other request":
-                return self.node("child", body=[self.step(context, "succeed")], again="other")
+                return self.node("child", body=[self.step(context, "succeed")], again="other", joins=self.chance(0.5))
         return self.node("pair", form=kind)
 
     def lone_sequences(self, nodes, ops):

@@ -11,7 +11,7 @@ CANDIDATE_COUNT = 30
 COPY_COUNT = 2
 ROUND_COUNT_MAX = 6
 REDUCTION_COUNTS = 1, 1, 2, 3, 5, 8, 13
-_OPTIONAL_FIELDS = "undo", "name", "swallows", "detached", "again", "edit"
+_OPTIONAL_FIELDS = "undo", "name", "swallows", "detached", "joins", "again", "edit"
 
 
 def size(case):

@@ -117,7 +117,7 @@ async def _describe_own(client: Client, function: Target, id: str) -> pb.Describ
 
 
 def _check(function: Target, id: str, when: str | timedelta) -> None:
-    if unfit := function._options.keys() & {"id", "reuse", "delay", "signal"}:
+    if unfit := function._options.keys() & {"id", "reuse", "join", "delay", "signal"}:
         raise UsageError(f"the schedule {id!r} cannot have the option {min(unfit)}, which is for a single start: leave it out")
     if id in (f"{function._queue}/{name}" for name in function._names):
         raise UsageError(f"the id {id!r} is reserved for the schedule that the function declares: choose another one")

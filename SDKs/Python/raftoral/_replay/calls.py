@@ -5,9 +5,11 @@ import functools
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Literal, ParamSpec, TypeVar, Unpack, cast, overload
 
+from .. import _values as values
 from .._errors import CallError, UsageError
 from .._wire import schema as pb
 from .._wire.messages import command, duration
+from .._wire.names import JOIN_HEADER
 from . import results
 from .branches import await_cancellation
 from .definitions import ClassDefinition, Definition
@@ -191,6 +193,8 @@ def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: d
     options = function._options
     if unfit := options.keys() & {"signal", "signal_id"}:
         run.refuse(f"a child cannot have the option {min(unfit)}: send the signal after its start")
+    if options.get("join") and ("id" not in options or options.get("reuse")):
+        run.refuse(f"the option join gets the run that has the id of {function.name}: give the option id, and not the option reuse")
     if "delay" in options and not (run.is_replaying or run.limits.delays_children):
         run.refuse_by_limits(f"this server cannot delay the child {function.name}: upgrade the cluster, or sleep before the child")
     packed, arguments = pack_for_start(run, function, args, kwargs)
@@ -202,6 +206,9 @@ def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: d
     # The parent's own id would grow with each generation, and repeats after continue-as-new.
     child.workflow_id = options.get("id") or f"{function.name}-{run.key(child.id)}"
     child.is_awaited = is_awaited
+    if options.get("join"):
+        child.used_id_remedy = "its id stands for another request: choose another id"
+        values.put("allowed", header.fields[JOIN_HEADER])
     # A reset starts a child with a generated id again.
     may_repeat = options.get("reuse", "id" not in options)
     reuse_policy = pb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE if may_repeat else pb.WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE

@@ -228,18 +228,20 @@ class Context(Calls):
         return cast(R, await read_state(self._run, cast(ClassDefinition, objects), key))
 
     @must_be_awaited
-    async def map(self, function: TypedDefinition[[T], R], items: Iterable[T], /, *, limit: int) -> list[R]:
+    async def map(
+        self, function: TypedDefinition[[T], R], items: Iterable[T], /, *, limit: int, id: Callable[[T], str | int | UUID] | None = None
+    ) -> list[R]:
         """Runs `function` as a child for each item, at most `limit` (1 to 1,000) at a time, and returns the results in order.
 
         `await ctx.map(pay, invoice_ids, limit=20)` takes up to 250,000 items. Raises the `RunFailed` of the first item that
-        fails, once no item is running.
+        fails, once no item is running. The keys of an item follow from its value, or from what `id` returns for it.
         """
         run = self._run
         if run.is_abandoned:
             await self._never()
         run.check_access()
         await await_cancellation(run)
-        plan = plan_map(run, function, items, limit)
+        plan = plan_map(run, function, items, limit, id)
         current_task(run).drop_undos()
         (batches := Batches(run, plan)).advance()
         await batches

@@ -21,6 +21,7 @@ class StartOptions(TypedDict, total=False):
 
     id: str
     reuse: bool
+    join: bool
     delay: Duration
     timeout: Duration
     priority: int

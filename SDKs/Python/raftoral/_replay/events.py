@@ -4,11 +4,13 @@ import functools
 from collections.abc import Callable
 from typing import Any
 
+from .. import _values as values
 from .._errors import Mismatch, RunFailed, StepFailed
 from .._values import ending, error_of, recorded_rules
 from .._wire import schema as pb
 from .._wire.names import (
     DISCARD_PREFIX,
+    JOIN_HEADER,
     MAP_NAME,
     PAUSE_SOURCE,
     PROGRESS_MEMO,
@@ -31,6 +33,7 @@ from .state import Operation, changed
 from .waits import main_line
 
 _SERVER_ATTRIBUTES = ("Temporal", "Raftoral", "BuildIds", "BinaryChecksums")
+_ID_IS_USED = pb.START_CHILD_WORKFLOW_EXECUTION_FAILED_CAUSE_WORKFLOW_ALREADY_EXISTS
 
 # Gets the attributes and the id of an event.
 Handler = Callable[[Run, Any, int], None]
@@ -260,10 +263,14 @@ def _child_begun(run: Run, event: pb.StartChildWorkflowExecutionInitiatedEventAt
 
 @_on("child_workflow_execution_started")
 def _child_started(run: Run, event: pb.ChildWorkflowExecutionStartedEventAttributes, _: int) -> None:
-    if isinstance(child := run.recorded.get(event.initiated_event_id), Child):
-        child.note_start(event.workflow_execution.run_id)
-        if not child.is_awaited:
-            run.recorded.pop(event.initiated_event_id).end()
+    if not isinstance(child := run.recorded.get(event.initiated_event_id), Child):
+        return
+    child.is_joined = JOIN_HEADER in event.header.fields and values.take(event.header.fields[JOIN_HEADER]) == "joined"
+    child.note_start(event.workflow_execution.run_id)
+    if child.is_awaited:
+        child.leave()
+    else:
+        run.recorded.pop(event.initiated_event_id).end()
 
 
 @_on("child_workflow_execution_completed")
@@ -273,6 +280,12 @@ def _child_completed(run: Run, event: pb.ChildWorkflowExecutionCompletedEventAtt
         child.end(event.result)
 
 
+def _start_refusal(child: Child, event: pb.StartChildWorkflowExecutionFailedEventAttributes) -> str:
+    if event.cause == _ID_IS_USED:
+        return f"{_refusal(event)}: {child.used_id_remedy}"
+    return _refusal(event) if event.cause else "too many runs wait for the one with its id, or no node or worker has its Swift workflow"
+
+
 def _child_failed(kind: str, run: Run, event: Any, _: int) -> None:
     if not isinstance(child := run.recorded.pop(event.initiated_event_id, None), Child):
         return
@@ -280,15 +293,11 @@ def _child_failed(kind: str, run: Run, event: Any, _: int) -> None:
         "workflow_execution": getattr(event, "workflow_execution", None), "workflow_type": event.workflow_type,
         "initiated_event_id": event.initiated_event_id, "started_event_id": getattr(event, "started_event_id", 0),
     }  # fmt: skip
-    cause = (
-        event.failure
-        if kind == "Failed"
-        else ending(kind, f"{_refusal(event)}: {child.refusal_remedy}" if kind == "NotStarted" else "the child has no result")
-    )
+    cause = event.failure if kind == "Failed" else ending(kind, _start_refusal(child, event) if kind == "NotStarted" else "the child has no result")
     failure = pb.Failure(message=f"child {child.workflow_id} failed", cause=cause, child_workflow_execution_failure_info=info)
     error = error_of(RunFailed, child.workflow_id, failure, run.rules)
     if kind == "NotStarted":
-        child.note_refusal(error, event.cause == pb.START_CHILD_WORKFLOW_EXECUTION_FAILED_CAUSE_WORKFLOW_ALREADY_EXISTS)
+        child.note_refusal(error, event.cause == _ID_IS_USED)
     else:
         child.end(error=error)
 

@@ -247,7 +247,12 @@ class Child(Operation):
     is_awaited, is_started = True, False
     # Its `note_record` compares the arguments, so `Order` does not.
     checks_own_record = False
-    refusal_remedy = "a child can take a used id only after its run has ended, with the option reuse"
+    # It has got the run that somebody else has started under its id.
+    is_joined = False
+    used_id_remedy = (
+        "another run has its id. Choose another id, get the outcome of the same request with the option join, "
+        "or run the id again after its end with the option reuse"
+    )
 
     def chosen_id(self, workflow_id: str) -> str:
         """The id without its generated part, which follows the occurrence."""
@@ -261,6 +266,18 @@ class Child(Operation):
 
     def note_refusal(self, error: BaseException, is_id_used: bool) -> None:
         self.end(error=error)
+
+    def leave(self) -> None:
+        """A parent never cancels a run that it has only joined. It stops waiting, and needs no command for that."""
+        if self.is_joined and self.is_unwanted:
+            self.run.recorded.pop(self.event_id, None)
+            self.end()
+
+    def cancel(self, msg: Any = None) -> bool:
+        is_cancelled = super().cancel(msg)
+        if not self.done():
+            self.leave()
+        return is_cancelled
 
     def withdrawal(self) -> pb.Command | None:
         if not self.is_started:

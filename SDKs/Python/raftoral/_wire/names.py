@@ -52,6 +52,8 @@ START_HEADER = "raftoral-start"
 END_MARKER = "raftoral/end"
 # The header that delays a child or a call, in decimal milliseconds.
 DELAY_HEADER = "raftoral-delay"
+# The header by which a child asks for the run that its id has, and by which its parent's history says that it has got one.
+JOIN_HEADER = "raftoral-join"
 # The signal by which a worker gets a workflow task. The code never sees it.
 WAKE_SIGNAL = "raftoral/wake"
 # The marker with the drawn values and the taken signals of a workflow task.

@@ -26,7 +26,7 @@ import { CHECK_FIRST, REPEAT, REPEAT_WITH_ID, Write } from "./writes";
 
 export type Body = (ctx: Context, ...args: unknown[]) => Promise<unknown>;
 type Start = Init<api.StartWorkflowExecutionRequest & api.SignalWithStartWorkflowExecutionRequest>;
-const START_OPTIONS = ["id", "reuse", "delay", "timeout", "priority", "fairnessKey", "signal", "signalId", "attributes"];
+const START_OPTIONS = ["id", "reuse", "join", "delay", "timeout", "priority", "fairnessKey", "signal", "signalId", "attributes"];
 
 export class Definition implements DurableFunction<unknown[], unknown> {
   constructor(

@@ -139,7 +139,9 @@ export async function setSchedule(
   when: string | number,
   startWorkflow: Init<api.NewWorkflowExecutionInfo>,
 ): Promise<ScheduleHandle> {
-  const unfit = (["delay", "id", "reuse", "signal", "signalId"] as const).find((name) => target.chosen[name] !== undefined);
+  const unfit = (["delay", "id", "reuse", "join", "signal", "signalId"] as const).find(
+    (name) => target.chosen[name] !== undefined,
+  );
   if (unfit)
     throw new UsageError(`the schedule '${id}' cannot have the option ${unfit}, which is for a single start: leave it out`);
   if (namesOf(target).some((name) => id === `${target.queue}/${name}`)) {

@@ -1,12 +1,12 @@
 // What a durable function can do. types.ts describes each member.
 
 import { Cancelled, TimedOut } from "../errors";
-import type { Duration, Logger, Schema, StepOptions } from "../options";
+import type { Duration, Logger, MapOptions, Schema, StepOptions } from "../options";
 import type { Context, Racer, Signal, StepBody, Undo } from "../types";
 import type { Model } from "../values/models";
 import { reservedRefusal } from "../wire/attributes";
 import { milliseconds } from "../wire/durations";
-import { DELAY_HEADER } from "../wire/names";
+import { DELAY_HEADER, JOIN_HEADER } from "../wire/names";
 import { checkKey } from "../wire/object-ids";
 import { checkNames } from "../wire/settings";
 import { put, sizeOf } from "../wire/values";
@@ -184,8 +184,10 @@ class RunContext implements Context {
     const run: Run = this.#run;
     const control = run.nextId(`child ${fn.name}`);
     // The parent's own id would grow with each generation. A reset starts a child with a generated id again.
-    const { id = `${fn.name}-${uuid5(run.originalId, control)}`, reuse = !fn.chosen.id, delay } = fn.chosen;
+    const { id = `${fn.name}-${uuid5(run.originalId, control)}`, reuse = !fn.chosen.id, join, delay } = fn.chosen;
     if (fn.chosen.signal ?? fn.chosen.signalId) run.refuse("a child cannot start with a signal: call ctx.send after its start");
+    if (join && (reuse || !fn.chosen.id))
+      run.refuse(`the option join gets the run that has the id of ${fn.name}: give the option id, and not the option reuse`);
     if (delay)
       run.require("delaysChildren", `this server cannot delay the child ${fn.name}: upgrade it, or let the child sleep first`);
     const input = run.store(args, `the input of ${fn.name}`);
@@ -195,10 +197,11 @@ class RunContext implements Context {
       isAwaited,
     );
     if (delay) header.fields[DELAY_HEADER] = delayOf(delay);
+    if (join) header.fields[JOIN_HEADER] = put("allowed");
     return new Child(run, control, isAwaited, { ...fn.startFields(id, input, reuse, run.childKey(fn, args)), header }).promise;
   }
 
-  map(fn: unknown, items: Iterable<unknown>, options: { limit: number }): Promise<never> {
+  map(fn: unknown, items: Iterable<unknown>, options: MapOptions<never>): Promise<never> {
     const run: Run = this.#run;
     if (isCallable(fn)) run.refuse(`ctx.map cannot run the method ${fn.name}: map a function that calls it with ctx.child`);
     if (!isStartable(fn))

@@ -5,6 +5,7 @@ import { ending, errorOf } from "../values/failures";
 import { lengthOf } from "../wire/durations";
 import {
   DISCARD_PREFIX,
+  JOIN_HEADER,
   MAP_NAME,
   PAUSE_SOURCE,
   SCHEDULED_TIME_ATTRIBUTE,
@@ -17,6 +18,7 @@ import { isCallId } from "../wire/object-ids";
 import type { Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { constantName } from "../wire/settings";
+import { take } from "../wire/values";
 import { newContext } from "./context";
 import { recordedId } from "./ids";
 import { batchFunction } from "./maps/batch";
@@ -27,7 +29,12 @@ import { inheritProgress } from "./progress";
 import type { Run } from "./run";
 import { mismatch } from "./verdict";
 
-const REUSE_REMEDY = "a child can take a used id only after its run has ended, with the option reuse";
+const USED_ID_REMEDY =
+  "another run has its id. Choose another id, get the outcome of the same request with the option join, " +
+  "or run the id again after its end with the option reuse";
+const JOIN_REMEDY = "its id stands for another request: choose another id";
+const UNNAMED_REFUSAL = "too many runs wait for the one with its id, or no node or worker has its Swift workflow";
+const ID_IS_USED = api.StartChildWorkflowExecutionFailedCause.WORKFLOW_ALREADY_EXISTS;
 const SERVER_ATTRIBUTES = /^(Temporal|Raftoral|BuildIds|BinaryChecksums)/;
 
 function match<T extends Operation>(run: Run, id: string, eventId: number, stepId?: string): T {
@@ -101,9 +108,19 @@ function childFailed(
   const child = ended<Child>(run, event.initiatedEventId ?? 0);
   const failure = { message: `child ${child?.workflowId} failed`, cause, childWorkflowExecutionFailureInfo: event };
   const error = child && errorOf(RunFailed, child.workflowId, failure, run.rules);
-  if (refusal !== undefined)
-    child?.noteRefusal(error, refusal === api.StartChildWorkflowExecutionFailedCause.WORKFLOW_ALREADY_EXISTS);
+  if (refusal !== undefined) child?.noteRefusal(error, refusal === ID_IS_USED);
   else child?.end(undefined, error);
+}
+
+function childRefused(
+  run: Run,
+  event: Init<api.ChildWorkflowExecutionFailureInfo>,
+  cause: api.StartChildWorkflowExecutionFailedCause,
+): void {
+  const child = run.recorded.get(event.initiatedEventId ?? 0) as Child | undefined;
+  const remedy = child?.isCall ? CALL_REMEDY : child?.mayJoin ? JOIN_REMEDY : USED_ID_REMEDY;
+  const reason = cause ? words(api.StartChildWorkflowExecutionFailedCause[cause]) : UNNAMED_REFUSAL;
+  childFailed(run, event, ending("NotStarted", cause === ID_IS_USED ? `${reason}: ${remedy}` : reason), cause);
 }
 
 function words(cause = "an unknown cause"): string {
@@ -192,19 +209,18 @@ const HANDLERS: Handlers = {
   },
   childWorkflowExecutionStarted(run, event) {
     const child = run.recorded.get(event.initiatedEventId) as Child | undefined;
-    if (child?.isAwaited) child.noteStart(event.workflowExecution.runId);
-    else ended(run, event.initiatedEventId)?.end(child?.workflowId);
+    if (!child?.isAwaited) return ended(run, event.initiatedEventId)?.end(child?.workflowId);
+    const join = event.header.fields[JOIN_HEADER];
+    child.isJoined = Boolean(join) && take(join) === "joined";
+    child.noteStart(event.workflowExecution.runId);
+    child.leave();
   },
   childWorkflowExecutionCompleted: (run, event) => completed(run, event.initiatedEventId, event.result),
   childWorkflowExecutionFailed: (run, event) => childFailed(run, event, event.failure),
   childWorkflowExecutionCanceled: (run, event) => childFailed(run, event, ending("Cancelled", "the child has no result")),
   childWorkflowExecutionTimedOut: (run, event) => childFailed(run, event, ending("TimedOut", "the child has no result")),
   childWorkflowExecutionTerminated: (run, event) => childFailed(run, event, ending("Terminated", "the child has no result")),
-  startChildWorkflowExecutionFailed(run, event) {
-    const remedy = isCallId(event.workflowId) ? CALL_REMEDY : REUSE_REMEDY;
-    const reason = words(api.StartChildWorkflowExecutionFailedCause[event.cause]);
-    childFailed(run, event, ending("NotStarted", `${reason}: ${remedy}`), event.cause);
-  },
+  startChildWorkflowExecutionFailed: (run, event) => childRefused(run, event, event.cause),
 
   requestCancelExternalWorkflowExecutionInitiated(run, { control }, id) {
     if (control.startsWith(CANCEL_PREFIX)) match(run, control, id);

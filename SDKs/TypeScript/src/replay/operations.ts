@@ -5,7 +5,7 @@ import { UsageError } from "../errors";
 import type { Duration, StepOptions } from "../options";
 import type { StepBody } from "../types";
 import { duration, lengthOf, milliseconds } from "../wire/durations";
-import { STEP_ID_KEY, TICKET_ENCODING, UNDOES_KEY } from "../wire/names";
+import { JOIN_HEADER, STEP_ID_KEY, TICKET_ENCODING, UNDOES_KEY } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import { type Command, CommandType, type Header, ParentClosePolicy, type Payload, type Payloads } from "../wire/schema";
 import { checkNames } from "../wire/settings";
@@ -60,9 +60,13 @@ export function checkStep(run: RunState, name: string, body: unknown, options?: 
 }
 
 export function checkId(run: RunState, name: string, id: StepOptions["id"]): void {
-  if (id === undefined || (typeof id === "string" ? id : typeof id === "bigint" || Number.isSafeInteger(id))) return;
+  if (id !== undefined) requireId(run, id, `the step '${name}'`);
+}
+
+export function requireId(run: RunState, id: unknown, subject: string): void {
+  if (typeof id === "string" ? id : typeof id === "bigint" || Number.isSafeInteger(id)) return;
   const shown = id === "" ? "empty" : typeof id === "number" || id === null ? id : `of the type ${typeof id}`;
-  run.refuse(`the id of the step '${name}' is ${shown}: give a non-empty string, a safe integer or a bigint`);
+  run.refuse(`the id of ${subject} is ${shown}: give a non-empty string, a safe integer or a bigint`);
 }
 
 /** A saga also waits for the clean-ups that were begun within it. */
@@ -195,10 +199,14 @@ export function delayOf(delay: Duration): Payload {
 }
 
 export class Child extends Operation {
+  declare readonly run: RunState;
   readonly resultKind = "child";
   readonly isAwaited: boolean;
   workflowId: string;
   isStarted = false;
+  readonly mayJoin: boolean;
+  /** It has got the run that somebody else has started under its id. */
+  isJoined = false;
 
   /** Without `start` it has no command, and its caller ends it. */
   constructor(run: RunState, control: string, isAwaited: boolean, start?: Start) {
@@ -207,6 +215,7 @@ export class Child extends Operation {
     this.isAwaited = isAwaited;
     this.workflowId = start?.workflowId ?? "";
     if (start) this.inputByteCount = sizeOf(start.input as Payloads);
+    this.mayJoin = Boolean(start?.header?.fields?.[JOIN_HEADER]);
   }
 
   noteRecord(workflowId: string, _header: Header): void {
@@ -219,6 +228,18 @@ export class Child extends Operation {
 
   noteRefusal(error: unknown, _isIdUsed: boolean): void {
     this.end(undefined, error);
+  }
+
+  /** A parent never cancels a run that it has only joined. It stops waiting, and needs no command for that. */
+  leave(): void {
+    if (!this.isJoined || !this.isUnwanted) return;
+    this.run.recorded.delete(this.eventId);
+    this.end();
+  }
+
+  cancel(cancellation?: Cancellation): void {
+    super.cancel(cancellation);
+    this.leave();
   }
 
   withdrawal(): Init<Command> | undefined {

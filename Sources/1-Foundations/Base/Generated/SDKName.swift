@@ -54,6 +54,8 @@ package enum SDKName {
     package static let endMarker = "raftoral/end"
     /// The header that delays a child or a call, in decimal milliseconds.
     package static let delayHeader = "raftoral-delay"
+    /// The header by which a child asks for the run that its id has, and by which its parent's history says that it has got one.
+    package static let joinHeader = "raftoral-join"
     /// The signal by which a worker gets a workflow task. The code never sees it.
     package static let wakeSignal = "raftoral/wake"
     /// The marker with the drawn values and the taken signals of a workflow task.

@@ -9,14 +9,12 @@ package enum JoinHeader: String {
     /// In the event `ChildWorkflowExecutionStarted`: the parent has got such a run.
     case joined
 
-    private static let name = "raftoral-join"
-
     package init?(in header: [UInt8]) {
-        guard !header.isEmpty, let json = HeaderFields(header)[Self.name] else { return nil }
+        guard !header.isEmpty, let json = HeaderFields(header)[SDKName.joinHeader] else { return nil }
         self.init(rawValue: String(json.dropFirst().dropLast()))
     }
 
-    func added(to header: [UInt8]) -> [UInt8] { header.setting(header: Self.name, to: rawValue) }
+    func added(to header: [UInt8]) -> [UInt8] { header.setting(header: SDKName.joinHeader, to: rawValue) }
 }
 
 extension Execution { package var joins: JoinPart { JoinPart(run: self) } }

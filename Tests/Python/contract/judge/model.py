@@ -330,7 +330,8 @@ class Model:
         yield from self.cut(course)
         if course.cancel == DUE:
             return
-        is_detached, joins = node.get("detached"), self.is_swift and self.waived != "used_id_runs_once"
+        is_detached = node.get("detached")
+        joins = (self.is_swift or node.get("joins")) and self.waived != "used_id_runs_once"
         start = Course(course.effects, course.floor, NEVER if is_detached else course.cancel)
         for child, outcome in self.run(node["body"], start, Place(place.suffix)):
             after = course._replace(effects=child.effects, floor=course.floor if is_detached else child.floor)
@@ -339,10 +340,13 @@ class Model:
                 continue
             if "again" not in node:
                 yield after, "completed" if is_detached else outcome
-            elif joins and node["again"] == "other":
+            elif joins and node["again"] == "same":
+                if self.sees(after, f"{label}/again", outcome):
+                    yield after._replace(floor=child.floor), "completed"
+            elif joins and self.is_swift:
                 yield after, "stalled"
-            elif self.sees(after, f"{label}/again", outcome if joins else "failed"):
-                yield after._replace(floor=child.floor) if joins else after, "completed"
+            elif self.sees(after, f"{label}/again", "failed"):
+                yield after, "completed"
 
     def on_call(self, node, label, course, place):
         """A call that completes in spite of a cancellation returns, so its compensation is registered."""

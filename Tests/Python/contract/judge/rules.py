@@ -115,7 +115,7 @@ def patched_unless_passed(evidence):
 
 @invariant
 def used_id_runs_once(evidence):
-    """A child with a used id does not run again. In Swift, the same request gets the first outcome, and another one stalls."""
+    """A child with a used id does not run again. If it joins, the same request gets the first outcome. In Swift, another one stalls."""
     for child in evidence.nodes.values():
         labels = {node["label"] for node in programs.walk(child["body"])} if "again" in child else ()
         for label, begins in evidence.begins.items():
@@ -127,7 +127,8 @@ def used_id_runs_once(evidence):
             yield f"{label} has {value}, although another request has used its id"
         elif (
             label.endswith("/again")
-            and evidence.language == "swift"
+            and not is_other
+            and (evidence.language == "swift" or evidence.node(label).get("joins"))
             and value == "failed"
             and not _can_fail(evidence.node(label))
         ):

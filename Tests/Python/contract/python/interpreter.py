@@ -211,7 +211,7 @@ class Scope:
             await dataclasses.replace(self, enclosing_saga=saga).run(node["body"])
 
     async def on_child(self, node, label):
-        function = functions[0].options(id=f"{self.case}/{label}")
+        function = functions[0].options(id=f"{self.case}/{label}", join=node.get("joins", False))
         request = {"case": self.case, "body": node["label"], "suffix": self.suffix, "seen": {}}
 
         async def outcome(request):

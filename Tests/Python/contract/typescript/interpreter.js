@@ -154,7 +154,7 @@ const OPERATIONS = {
   },
   saga: (scope, node) => scope.ctx.saga((ctx) => run({ ...scope, ctx, isInSaga: true }, node.body)),
   async child({ ctx, name, seen, suffix }, node, label) {
-    const child = functions[0].options({ id: `${name}/${label}` });
+    const child = functions[0].options({ id: `${name}/${label}`, join: node.joins });
     const first = { case: name, body: node.label, suffix, seen: {} };
     const outcome = async (request) => {
       try {

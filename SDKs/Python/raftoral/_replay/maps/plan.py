@@ -13,6 +13,7 @@ from ..._values import LENIENT, canonical, key_attribute
 from ..._wire.messages import duration
 from ..calls import as_recorded, child_key
 from ..definitions import Definition
+from ..options import id_text
 from ..run import Run
 from .messages import Start, item_digest
 
@@ -49,7 +50,7 @@ class Plan:
 def _check(run: Run, function: Definition, items: object, limit: object) -> None:
     if function._callee:
         run.refuse("ctx.map cannot run a method: map a function that calls it with ctx.child")
-    if unfit := function._options.keys() & {"id", "reuse", "delay", "signal", "signal_id"}:
+    if unfit := function._options.keys() & {"id", "reuse", "join", "delay", "signal", "signal_id"}:
         run.refuse(f"the function of a map cannot have the option {min(unfit)}: remove it")
     if type(limit) is not int or not 1 <= limit <= LIMIT_MAX:
         run.refuse(f"the limit of a map is {limit!r}, and must be a whole number from 1 to {LIMIT_MAX}")
@@ -67,7 +68,7 @@ def _check(run: Run, function: Definition, items: object, limit: object) -> None
         run.refuse("a set has another order in each process: give ctx.map sorted(items)")
 
 
-def plan_map(run: Run, function: object, items: Iterable[object], limit: int) -> Plan:
+def plan_map(run: Run, function: object, items: Iterable[object], limit: int, id_of: Callable[[Any], object] | None) -> Plan:
     if not isinstance(function, Definition):
         run.refuse("ctx.map runs a durable function for each item: declare one with @app.function, and call ctx.step there")
     _check(run, function, items, limit)
@@ -91,21 +92,29 @@ def plan_map(run: Run, function: object, items: Iterable[object], limit: int) ->
         if not run.rules.has_lenient_digests:
             # The sizes decide where batches begin, so they stay those of the run's release.
             values.forget_defaults(packed.payloads[0])
-        if (data := canonical(stored := packed.payloads[0].data, item)) is None:
+        stored, item_id = packed.payloads[0].data, None if id_of is None else id_text(run, run.convert(id_of, item))
+        # No JSON begins with the prefix of an id.
+        if (data := canonical(stored, item) if item_id is None else b"\0id " + item_id.encode()) is None:
             run.refuse(
                 f"item {index} of {map_id} holds a set that is not stored as exactly one list of its members, "
-                "so its keys could differ in each process: use a sorted list, or an id"
+                "so its keys could differ in each process: use a sorted list, or give the map the option id"
             )
         whole.update(digest := item_digest(name, data))
         count = occurrences[digest] = occurrences.get(digest, 0) + 1
+        if item_id is not None and count > 1:
+            run.refuse(
+                f"two items of {name} have the id {item_id!r}, so they would share their keys. Remove duplicates from the items. "
+                "If both must act, add what tells them apart to the id, such as the position or the number of the try"
+            )
         key = child_key(run, function, (item,), {})
         attributes = None if key is None else {"indexed_fields": key_attribute(key)}
-        # A batch cannot tell a set from a list, so it gets the digest of such an item.
+        # A batch knows no ids, and cannot tell a set from a list, so it gets the digest of such an item.
         control = f"{digest.hex()} {count}" if data != stored else str(count) if count > 1 else ""
         entry = Start(input=packed, control=control, search_attributes=attributes)
         plan.entries.append(entry.SerializeToString())
         plan.byte_counts.append(packed.ByteSize())
-    plan.record = _record(run, map_id, len(listed), whole.hexdigest(), limit, lambda: _given_digest(plan.entries, listed))
+    total = whole.hexdigest()
+    plan.record = _record(run, map_id, len(listed), total, limit, lambda: total if id_of else _given_digest(plan.entries, listed))
     return plan
 
 
@@ -126,7 +135,7 @@ def _record(run: Run, map_id: str, count: int, digest: str, limit: int, given: C
         if record["digest"] != digest and record.get("given") != given():
             message = (
                 f"[TMPRL1100] Event {run.pin_event_ids[map_id]} records {map_id} with {record['count']} items, but the function "
-                f"now gives it {count} that differ in a value or in their order. Restore the former code, or guard the change "
+                f"now gives it {count} that differ in a value, an id or their order. Restore the former code, or guard the change "
                 "with ctx.patched. Read the items in a step, so that each replay gets the same"
             )
             run.stall(Mismatch(message))

@@ -83,7 +83,7 @@ class ObjectCall(Child):
     """If it succeeds although it was cancelled, its caller gets the result, and the cancellation at its next wait."""
 
     run: Run
-    refusal_remedy = "check that no call with another method or input, and no ordinary workflow, has this id, and the quotas of the namespace"
+    used_id_remedy = "a call with another method or input, or an ordinary workflow, has this id: give the call another id"
     checks_own_record = True
     outlasts_cancellation = True
     # A scope of anyio repeats its cancellation by itself.

@@ -43,7 +43,10 @@ class Items extends Window {
   private begin(index: number): void {
     const [shared, own] = [decode(START, this.template.data), decode(START, this.entries[index].data)];
     const number = this.order.first + index;
-    const keys = uuid5(this.order.keys, `item ${itemDigest(shared.workflowType.name, own.input)} ${own.control || 1}`);
+    const name = own.control.includes(" ")
+      ? own.control
+      : `${itemDigest(shared.workflowType.name, own.input)} ${own.control || 1}`;
+    const keys = uuid5(this.order.keys, `item ${name}`);
     const indexedFields = { ...shared.searchAttributes.indexedFields, ...own.searchAttributes.indexedFields };
     new Member(this, `item ${number}`, index, {
       ...shared,

@@ -63,6 +63,11 @@ export function itemDigest(name: string, input: Payloads): string {
   return createHash("sha256").update(`${name}\0`).update(input.payloads[0].data).digest().toString("hex", 0, 16);
 }
 
+/** No JSON begins with the prefix of an id. */
+export function idDigest(name: string, id: string): string {
+  return createHash("sha256").update(`${name}\0\0id ${id}`).digest().toString("hex", 0, 16);
+}
+
 /** What the maps of a run share. A reset repeats signals, so each holds an absolute number, and a batch names its run. */
 export class MapState {
   /** How often each item has occurred, by its digest. */

@@ -2,14 +2,16 @@
 
 import { createHash } from "node:crypto";
 import { Mismatch } from "../../errors";
+import type { MapOptions } from "../../options";
 import { keyAttribute } from "../../wire/attributes";
 import { encode } from "../../wire/protobuf";
 import { checkNames } from "../../wire/settings";
 import { put, sizeOf, take } from "../../wire/values";
 import { type Startable, USUAL_LIMITS } from "../host";
 import { uuid5 } from "../ids";
+import { requireId } from "../operations";
 import type { Run } from "../run";
-import { itemDigest, START, type Start } from "./messages";
+import { idDigest, itemDigest, START, type Start } from "./messages";
 
 // The items of a map. Its run holds them and their results in memory.
 const ITEM_COUNT_MAX = 250_000;
@@ -53,7 +55,7 @@ export function limitsOf(run: Run): typeof USUAL_LIMITS {
 }
 
 function checkedItems(run: Run, fn: Startable, items: Iterable<unknown>, limit: number): unknown[] {
-  const unfit = (["id", "reuse", "delay", "signal", "signalId"] as const).find((name) => fn.chosen[name] !== undefined);
+  const unfit = (["id", "reuse", "join", "delay", "signal", "signalId"] as const).find((name) => fn.chosen[name] !== undefined);
   if (unfit) run.refuse(`the function of a map cannot have the option ${unfit}: remove it`);
   if (!Number.isInteger(limit) || limit < 1 || limit > LIMIT_MAX)
     run.refuse(`the limit of a map is ${limit}, and must be a whole number from 1 to ${LIMIT_MAX}`);
@@ -80,9 +82,9 @@ function checkedItems(run: Run, fn: Startable, items: Iterable<unknown>, limit: 
   return listed;
 }
 
-export function planMap(run: Run, fn: Startable, items: Iterable<unknown>, options: { limit: number }): Plan {
+export function planMap(run: Run, fn: Startable, items: Iterable<unknown>, options: MapOptions<never>): Plan {
   const listed = checkedItems(run, fn, items, options?.limit);
-  checkNames(options, ["limit"]);
+  checkNames(options, ["limit", "id"]);
   const id = run.nextId(`map ${fn.name}`);
   const header = run.headerFor(id, Boolean(fn.body));
   const template = encode(START, { ...fn.startFields(`${fn.name}-${uuid5(run.originalId, id)}`), header });
@@ -93,18 +95,27 @@ export function planMap(run: Run, fn: Startable, items: Iterable<unknown>, optio
   const rules = run.rules.withNotes(run.rules.refusesLosses);
   const entries = listed.map((item, index) => {
     const input = run.store([item], `the item of ${fn.name}#${index}`, rules);
-    const digest = itemDigest(fn.name, input);
+    const itemId = options.id?.(item as never);
+    if (options.id) requireId(run, itemId, `item ${index} of ${id}`);
+    const digest = options.id ? idDigest(fn.name, String(itemId)) : itemDigest(fn.name, input);
     const count = (occurrences.get(digest) ?? 0) + 1;
+    if (options.id && count > 1) {
+      run.refuse(
+        `two items of ${fn.name} have the id '${itemId}', so they would share their keys. Remove duplicates from the items. ` +
+          "If both must act, add what tells them apart to the id, such as the position or the number of the try",
+      );
+    }
     occurrences.set(digest, count);
     whole.update(digest, "hex");
     byteCounts.push(sizeOf(input));
-    const entry: Start = { input, control: count > 1 ? String(count) : "" };
+    // A batch knows no ids, so it gets the digest of such an item.
+    const entry: Start = { input, control: options.id ? `${digest} 1` : count > 1 ? String(count) : "" };
     const key = run.childKey(fn, [item]);
     if (key !== undefined) entry.searchAttributes = { indexedFields: keyAttribute(key) };
     return encode(START, entry).toString("latin1");
   });
   const given = (): string | undefined => {
-    if (!run.rules.hasLenientDigests || !run.unset.forms.size) return undefined;
+    if (options.id || !run.rules.hasLenientDigests || !run.unset.forms.size) return undefined;
     const hash = createHash("sha256");
     for (const item of listed) hash.update(itemDigest(fn.name, rules.pack([run.unset.strip(item)], "an item")), "hex");
     return hash.digest("hex");
@@ -127,7 +138,7 @@ function recordOf(
     if (record.digest === digest || (record.given ?? record.digest) === (given() ?? digest)) return record;
     const error = new Mismatch(
       `[TMPRL1100] Event ${run.pins?.get(id)?.eventId} records ${id} with ${record.count} items, but the function now gives it ` +
-        `${count} that differ in a value or in their order. Restore the former code, or guard the change with ctx.patched. ` +
+        `${count} that differ in a value, an id or their order. Restore the former code, or guard the change with ctx.patched. ` +
         "Read the items in a step, so that each replay gets the same",
     );
     run.stall(error);

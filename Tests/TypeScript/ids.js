@@ -1,11 +1,20 @@
 // Serves the functions of python_ids.py, with the options in its argument.
 
+const { randomBytes } = require("node:crypto");
 const { readFileSync } = require("node:fs");
 const { App, Failed, RunFailed } = require("raftoral");
+const { sealing } = require("./sealing");
 
 const OPTIONS = JSON.parse(process.argv[2]);
 const app = new App(OPTIONS.queue);
 const accounts = app.object("Account", () => []);
+
+const isSealed = ({ metadata }) => String(metadata.encoding) === "binary/sealed";
+const salted = {
+  encode: async (payloads) =>
+    (await sealing.encode(payloads)).map((one) => ({ ...one, data: Buffer.concat([one.data, randomBytes(8)]) })),
+  decode: (payloads) => sealing.decode(payloads.map((one) => (isSealed(one) ? { ...one, data: one.data.subarray(0, -8) } : one))),
+};
 
 const keyed = app.function("keyed", async (ctx, value) => {
   if (value === "fail") throw new Failed("sold out");
@@ -29,4 +38,4 @@ app.function("maps", async (ctx) => {
 });
 
 const { address, namespace } = OPTIONS;
-app.serve(address, { namespace }).then(() => console.log("serving"));
+app.serve(address, { namespace, codec: OPTIONS.salted ? salted : undefined }).then(() => console.log("serving"));

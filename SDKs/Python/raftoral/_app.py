@@ -76,7 +76,7 @@ class Function(Startable[P, R_co]):
     async def start(self, /, *args: P.args, **kwargs: P.kwargs) -> Handle[R_co]:
         """Starts a run and returns its handle once it is stored. A repetition with the same id returns the first run.
 
-        Raises `IdInUse` if the id stands for another function or input.
+        Raises `IdInUse` if the id stands for another function or input, or for a removed run.
         """
         return await start(self._app._connected(), self, pack_input(self, args, kwargs))
 

@@ -128,7 +128,10 @@ def stalling_as(error: U, cause: str, subject: str = "") -> U:
 
 
 class IdInUse(UsageError):
-    """`id` already stands for a request with another function, method, name or input. This request has had no effect."""
+    """`id` already stands for a request with another function, method, name or input, or for a removed run.
+
+    This request has had no effect.
+    """
 
     def __init__(self, message: str, id: str = "") -> None:
         super().__init__(message)

@@ -157,7 +157,7 @@ export interface DurableFunction<A extends unknown[], R> {
   options<T>(options: StartOptions<T>): DurableFunction<A, R>;
   /**
    * Starts a run and returns its handle once it is stored. A repetition with the same id returns the first run.
-   * Throws `IdInUse` if the id stands for another function or input.
+   * Throws `IdInUse` if the id stands for another function or input, or for a removed run.
    */
   start(...args: A): Promise<Handle<R>>;
   /** Returns a handle for the run with this id, which any process may have started. Does not check that it exists. */

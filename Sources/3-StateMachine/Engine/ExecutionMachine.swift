@@ -169,6 +169,8 @@ public final class ExecutionMachine {
         runningCount -= 1
         scope.runningCount -= 1
         countAsClosed(run)
+        // An import that discards a run leaves its id free, and `Delete` leaves its mark itself.
+        if !run.state.isDeleted { marks.leave(for: run, at: change.now) }
         change.effects.append(.closed(run.id.index))
         if run.successor == nil, run.kind == .workflow { scheduler?.didEnd(run, at: change.now) }
         if change.evicts { forgetEndedRuns(&change) }

@@ -93,6 +93,8 @@ public enum ExecutionRejection: Error, Equatable, Sendable {
     case alreadyEnded(workflowID: String, runID: String, startRequestID: String, firstRunID: String? = nil)
     /// The start of a function, or the call of an object, has the id of another request.
     case otherStart(workflowID: String, runID: String, startRequestID: String, firstRunID: String)
+    /// The workflow id has the mark of a removed run, and the start does not ask for reuse.
+    case removedID(String)
     /// The signal or update has the id of another one, which that event has. `eventID` is 0 while it has no event.
     case idInUse(RequestKind, id: String, runID: String, eventID: Int64)
     /// The key of an object has too many waiting calls.

@@ -48,6 +48,8 @@ public enum CommandRejection: Error, Equatable, Sendable {
     case alreadyExists(RunID)
     /// The last run of the workflow id has ended, and the start's policy forbids another one.
     case alreadyEnded(RunID)
+    /// The workflow id has the mark of a removed run, and the start does not ask for reuse.
+    case removedID(String)
     case unknownRun(RunID)
     case runEnded(RunID, WorkflowStatus)
     case runStalled(RunID)
@@ -88,6 +90,9 @@ extension CommandRejection: CustomStringConvertible {
         switch self {
         case .alreadyExists(let run): "the workflow id is in use: run \(run) is not over"
         case .alreadyEnded(let run): "the workflow id was used by run \(run), and this start does not allow its reuse"
+        case .removedID(let id):
+            "the id '\(id)' stays taken, because its run was deleted, or has expired without completing: choose another id, "
+                + "or ask for reuse, which gives the new run fresh keys"
         case .unknownRun(let run): "there is no run \(run)"
         case .runEnded(let run, let status): "run \(run) is over: \(status)"
         case .runStalled(let run): "run \(run) is stalled"

@@ -29,7 +29,8 @@ extension CommandRejection {
             .again
         case .positionConflict: .conflict
         case .limitExceeded(.position, _, _), .limitExceeded(.historyByteCount, _, _): .fullHistory
-        case .limitExceeded, .invalid, .alreadyExists, .alreadyEnded, .unknownTimer, .timerNotDue: .refused
+        case .limitExceeded, .invalid, .alreadyExists, .alreadyEnded, .removedID, .unknownTimer, .timerNotDue:
+            .refused
         }
     }
 }

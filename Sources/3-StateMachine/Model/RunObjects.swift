@@ -1,11 +1,34 @@
 import RaftoralBase
 import RaftoralCoreMessages
 import RaftoralCoreTemporalMessages
+import RaftoralProtobuf
 
 extension RunObjects {
     /// The failure of a call whose id another request has. Histories are read with it, and the runtime compares it.
     package static let usedIDFailure =
         "it has not started: a call with another method or input, or an ordinary workflow, has its id"
+    /// The failure of a call whose run has yet to compare it with the first one of its id. The record's value has that input.
+    package static let uncomparedFailure = "its id is in use, and the run compares the inputs"
+
+    /// A JSON string with two letters for each byte, because the run's codec must not take the list for one of its values.
+    /// - Parameter list: `temporal.api.common.v1.Payloads`.
+    package static func value(ofFirstInput list: [UInt8]) -> Payload {
+        let (quote, zero) = (UInt8(ascii: "\""), UInt8(ascii: "a"))
+        var data = [quote]
+        for byte in list { data += [zero + byte / 16, zero + byte % 16] }
+        return Payload(data: data + [quote])
+    }
+
+    package static func firstInput(in value: Payload?) -> [Payload] {
+        let digits: [UInt8] = (value?.data ?? []).dropFirst().dropLast().map { $0 &- UInt8(ascii: "a") }
+        var list: [UInt8] = []
+        for index in stride(from: 1, to: digits.count, by: 2) {
+            let high: UInt8 = digits[index - 1] &* 16
+            list.append(high &+ digits[index])
+        }
+        let payloads = (try? Temporal.Payloads(decoding: list))?.payloads ?? []
+        return payloads.map { Payload($0) }
+    }
 
     /// What the ids of the run's calls and the keys of its children derive from.
     package var base: String { keys.isEmpty ? origin : keys }

@@ -28,7 +28,14 @@ extension WorkflowClient {
     func firstStart(of id: String, as type: String) async throws(WorkflowCallError) -> (
         run: WorkflowSummary, input: ArraySlice<UInt8>
     )? {
-        let newest = try await describeWorkflow(DescribeWorkflowRequest(workflowID: id, pageByteCount: 1)).summary
+        let newest: WorkflowSummary
+        do throws(WorkflowCallError) {
+            newest = try await describeWorkflow(DescribeWorkflowRequest(workflowID: id, pageByteCount: 1)).summary
+        } catch {
+            // The id of a removed run stays taken, and the node's refusal says so.
+            guard case .call(let status) = error, status.code == .notFound else { throw error }
+            return nil
+        }
         guard var start = try await startEvent(of: id, run: newest.runUUID) else { return nil }
         if !start.text(RunStartField.continuedExecutionRunID).isEmpty {
             let firstRun = start.text(RunStartField.firstExecutionRunID)

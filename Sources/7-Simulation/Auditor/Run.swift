@@ -83,7 +83,8 @@ package struct Run {
             case .childWorkflowExecutionStartedEventAttributes(let child):
                 if let place = places[child.initiatedEventID] {
                     steps[place].childRunID = child.workflowExecution?.runID
-                    steps[place].isJoined = Temporal.text(ofHeader: SDKName.joinHeader, in: child.header) == "\"joined\""
+                    steps[place].isJoined =
+                        Temporal.text(ofHeader: SDKName.joinHeader, in: child.header) == "\"joined\""
                 }
             case .activityTaskStartedEventAttributes(let start):
                 if let place = places[start.scheduledEventID] { steps[place].attempt = start.attempt }

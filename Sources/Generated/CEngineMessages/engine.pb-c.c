@@ -17355,7 +17355,7 @@ const ProtobufCMessageDescriptor raftoral__engine__awaited_family__descriptor =
   (ProtobufCMessageInit) raftoral__engine__awaited_family__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_descriptors[10] =
 {
   {
     "id",
@@ -17465,8 +17465,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__message_answer__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "first_input",
+    1240,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MessageAnswer, first_input),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__message_answer__field_indices_by_name[] = {
+  9,   /* field[9] = first_input */
   6,   /* field[6] = followers */
   0,   /* field[0] = id */
   3,   /* field[3] = imported_count */
@@ -17477,7 +17490,7 @@ static const unsigned raftoral__engine__message_answer__field_indices_by_name[] 
   1,   /* field[1] = outcome */
   2,   /* field[2] = run_id */
 };
-static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[6 + 1] =
+static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 340, 4 },
@@ -17485,7 +17498,8 @@ static const ProtobufCIntRange raftoral__engine__message_answer__number_ranges[6
   { 400, 6 },
   { 600, 7 },
   { 1210, 8 },
-  { 0, 9 }
+  { 1240, 9 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor =
 {
@@ -17495,10 +17509,10 @@ const ProtobufCMessageDescriptor raftoral__engine__message_answer__descriptor =
   "Raftoral__Engine__MessageAnswer",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MessageAnswer),
-  9,
+  10,
   raftoral__engine__message_answer__field_descriptors,
   raftoral__engine__message_answer__field_indices_by_name,
-  6,  raftoral__engine__message_answer__number_ranges,
+  7,  raftoral__engine__message_answer__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__message_answer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -8125,8 +8125,10 @@ public struct MessageAnswer: ComparedByEncoding {
     public var keptMilliseconds: Int64
     /// To the start of a child, as in PendingChild.
     public var isJoined: Bool
+    /// To the same: Payloads that the caller has to compare with its own input.
+    public var firstInput: [UInt8]
 
-    public init(id: Int64 = 0, outcome: MessageOutcome = .unspecified, runID: String = "", importedCount: Int32 = 0, order: OrderAnswer? = nil, followers: [[UInt8]] = [], knownIndex: LogIndex = 0, keptMilliseconds: Int64 = 0, isJoined: Bool = false) {
+    public init(id: Int64 = 0, outcome: MessageOutcome = .unspecified, runID: String = "", importedCount: Int32 = 0, order: OrderAnswer? = nil, followers: [[UInt8]] = [], knownIndex: LogIndex = 0, keptMilliseconds: Int64 = 0, isJoined: Bool = false, firstInput: [UInt8] = []) {
         self.id = id
         self.outcome = outcome
         self.runID = runID
@@ -8136,6 +8138,7 @@ public struct MessageAnswer: ComparedByEncoding {
         self.knownIndex = knownIndex
         self.keptMilliseconds = keptMilliseconds
         self.isJoined = isJoined
+        self.firstInput = firstInput
     }
 }
 
@@ -8162,11 +8165,13 @@ extension MessageAnswer: ProtobufMessage {
             followers: try FieldReader.list(raw.pointee.n_followers, raw.pointee.followers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
             knownIndex: try FieldReader.identifier(raw.pointee.known_index, "raftoral.engine.MessageAnswer.known_index"),
             keptMilliseconds: raw.pointee.kept_milliseconds,
-            isJoined: raw.pointee.is_joined != 0)
+            isJoined: raw.pointee.is_joined != 0,
+            firstInput: FieldReader.bytes(raw.pointee.first_input))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.firstInput.isEmpty { writer.bytes(1240, self.firstInput) }
         if self.isJoined { writer.varint(1210, self.isJoined ? 1 : 0) }
         if self.keptMilliseconds != 0 { writer.varint(600, UInt64(truncatingIfNeeded: self.keptMilliseconds)) }
         for element in self.followers.reversed() { writer.bytes(400, element) }

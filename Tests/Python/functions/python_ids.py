@@ -6,6 +6,8 @@ import sys
 
 import raftoral
 
+from functions.sealing import Salted
+
 OPTIONS = json.loads(sys.argv[1])
 app = raftoral.App(OPTIONS["queue"])
 accounts = app.object("Account", list)
@@ -47,7 +49,7 @@ async def maps(ctx) -> list[str]:
 
 
 async def main():
-    async with app.serve(OPTIONS["address"], namespace=OPTIONS["namespace"]):
+    async with app.serve(OPTIONS["address"], namespace=OPTIONS["namespace"], codec=Salted() if OPTIONS.get("salted") else None):
         print("serving", flush=True)
         await asyncio.Event().wait()
 

@@ -9,6 +9,7 @@ import XCTest
 final class UncachedReplica {
     private let machine: ExecutionMachine
     private var stored: [LogIndex: (state: ExecutionState, history: [UInt8])] = [:]
+    private var marks: [RunName: IDMark] = [:]
 
     /// Precondition: the bench has applied nothing.
     static func follow(_ bench: Bench) {
@@ -41,7 +42,7 @@ final class UncachedReplica {
                     let id = RunID(group: .firstWorkflows, index: index)
                     runs.append(try Execution(of: row.state, id: id, history: row.history))
                 }
-                machine.take(fetched: runs, answers: [(name: name, run: runs.first?.id.index)])
+                machine.take(fetched: runs, answers: [(name: name, run: runs.first?.id.index)], marks: marks)
             }
         }
     }
@@ -55,6 +56,10 @@ final class UncachedReplica {
     }
 
     private func store(comparingWith whole: ExecutionMachine) {
+        for written in machine.unwrittenMarks {
+            let name = RunName.newest(written.namespace, UTF8Key(written.workflowID))
+            marks[name] = max(written.mark, marks[name] ?? .absent)
+        }
         for run in machine.takeChangedRuns() {
             var history = run.events.firstID > 1 ? stored[run.index]?.history ?? [] : []
             history += run.events.bytes

@@ -93,6 +93,18 @@ final class ObjectTests: XCTestCase {
         }
     }
 
+    func testAWorkflowComparesWhatACodecHidesFromTheNode() async throws {
+        try await withTestCluster(Wallet(), Deposits(), codec: Masker()) { cluster, _ in
+            for _ in 1...3 {
+                let same = try await cluster.start(Deposits.self, [.init(key: "k", cents: 5, id: "pay")])
+                expect(try await same.result(), is: [5])
+            }
+            let other = try await cluster.start(Deposits.self, [.init(key: "k", cents: 7, id: "pay")])
+            await expectFailure("another method or input") { try await other.result() }
+            expect(try await cluster.cents("k"), is: [5])
+        }
+    }
+
     func testOnlyAChangedStateIsStoredAndClearingDeletesIt() async throws {
         try await withTestCluster(Wallet()) { cluster, _ in
             let long = "k" + String(repeating: "/", count: 255)

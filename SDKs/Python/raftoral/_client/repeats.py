@@ -84,6 +84,15 @@ async def other_method(client: Client, callee: Callee, run: pb.WorkflowExecution
     return None if method == callee.method else method
 
 
+def check_removal(error: CallError, workflow_id: str) -> None:
+    """Raises `IdInUse` if the mark of a removed run has refused a start. Only that refusal names no run."""
+    if error.reason == ID_IN_USE_REASON and FIRST_RUN_KEY not in error._metadata:
+        raise IdInUse(
+            f"the id {workflow_id!r} stays taken, because its run was deleted, or has expired without completing: choose another id, "
+            "or give the option reuse, with which the steps get fresh keys and act again", workflow_id,
+        ) from None  # fmt: skip
+
+
 async def join(client: Client, function: Target, workflow_id: str, run_id: str, given: pb.Payloads, is_refused: bool) -> str:
     """Returns the id of the run that a start has met, or raises `IdInUse`.
 

@@ -17,7 +17,7 @@ from .._wire.names import ID_IN_USE_REASON, METHOD_HEADER, NOTES_KEY, SEED_HEADE
 from .client import Client
 from .functions import Target, check_owner, is_own
 from .handle import Handle, chosen_id
-from .repeats import ID_REMEDY, check_repetition, join
+from .repeats import ID_REMEDY, check_removal, check_repetition, join
 from .runs import find_run
 from .writes import CHECK_FIRST, REPEAT, REPEAT_WITH_ID, Write
 
@@ -137,6 +137,7 @@ async def send(client: Client, function: Target, request: Request, is_stored: bo
             if error.code != "ALREADY_EXISTS":
                 raise
             write.is_answered = True
+            check_removal(error, request.workflow_id)
             given = await _plain(client, request.input, is_stored)
             run_id = await join(client, function, request.workflow_id, "", given, error.reason == ID_IN_USE_REASON)
             return Handle(function, request.workflow_id, client, run_id)
@@ -166,6 +167,7 @@ async def _send_with_signal(
         try:
             answer = await (client.channel.exchange if is_stored else client.call)(pb.SignalWithStartWorkflowExecution, request)
         except CallError as error:
+            check_removal(error, id)
             given = await _plain(client, request.signal_input, is_stored and error.reason == ID_IN_USE_REASON)
             run_id = await check_repetition(client, function, id, request.request_id, request.signal_name, given, error)
             return Handle(function, id, client, run_id)

@@ -9,7 +9,7 @@ from .. import _values as values
 from .._errors import CallError, UsageError
 from .._wire import schema as pb
 from .._wire.messages import command, duration
-from .._wire.names import JOIN_HEADER
+from .._wire.names import COMPARES_HEADER, JOIN_HEADER
 from . import results
 from .branches import await_cancellation
 from .definitions import ClassDefinition, Definition
@@ -207,8 +207,11 @@ def begin_child(run: Run, function: Definition, args: tuple[Any, ...], kwargs: d
     child.workflow_id = options.get("id") or f"{function.name}-{run.key(child.id)}"
     child.is_awaited = is_awaited
     if options.get("join"):
-        child.used_id_remedy = "its id stands for another request: choose another id"
+        child.used_id_remedy = "its id stands for another request, or for a run that has been removed: choose another id"
         values.put("allowed", header.fields[JOIN_HEADER])
+        if run.rules.compares_first_inputs:
+            child.compared_input = packed
+            values.put(None, header.fields[COMPARES_HEADER])
     # A reset starts a child with a generated id again.
     may_repeat = options.get("reuse", "id" not in options)
     reuse_policy = pb.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE if may_repeat else pb.WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE

@@ -21,6 +21,7 @@ from .._wire.names import (
     WAKE_SIGNAL,
 )
 from .context import Context
+from .first_inputs import is_other_request
 from .ids import well_formed
 from .object_ids import is_call_id
 from .objects.context import ObjectContext
@@ -265,6 +266,11 @@ def _child_begun(run: Run, event: pb.StartChildWorkflowExecutionInitiatedEventAt
 def _child_started(run: Run, event: pb.ChildWorkflowExecutionStartedEventAttributes, _: int) -> None:
     if not isinstance(child := run.recorded.get(event.initiated_event_id), Child):
         return
+    if child.compared_input is not None and is_other_request(event.header, child.compared_input):
+        refusal = pb.StartChildWorkflowExecutionFailedEventAttributes(
+            cause=_ID_IS_USED, workflow_type=event.workflow_type, initiated_event_id=event.initiated_event_id
+        )
+        return _child_failed("NotStarted", run, refusal, 0)
     child.is_joined = JOIN_HEADER in event.header.fields and values.take(event.header.fields[JOIN_HEADER]) == "joined"
     child.note_start(event.workflow_execution.run_id)
     if child.is_awaited:

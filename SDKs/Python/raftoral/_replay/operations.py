@@ -249,8 +249,10 @@ class Child(Operation):
     checks_own_record = False
     # It has got the run that somebody else has started under its id.
     is_joined = False
+    # Only one that has asked for the first input of its id keeps its own.
+    compared_input: pb.Payloads | None = None
     used_id_remedy = (
-        "another run has its id. Choose another id, get the outcome of the same request with the option join, "
+        "another run has its id, or a removed one had it. Choose another id, get the outcome of the same request with the option join, "
         "or run the id again after its end with the option reuse"
     )
 

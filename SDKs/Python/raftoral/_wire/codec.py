@@ -13,6 +13,7 @@ from google.protobuf.message import Message
 from .._errors import CallError, UsageError
 from . import schema as pb
 from .names import (
+    FIRST_INPUT_PREFIX,
     KEYS_HEADER,
     NOTES_KEY,
     PIN_MARKER,
@@ -130,7 +131,7 @@ def payloads_of(message: Message, boxes: Boxes, which: Literal["all", "values", 
             yield message.fields[_ENCODED_PROGRESS_MEMO]
     elif isinstance(message, pb.Header):
         for key, payload in message.fields.items():
-            if key in (SIGNALS_HEADER, KEYS_HEADER, SALT_HEADER):
+            if key in (SIGNALS_HEADER, KEYS_HEADER, SALT_HEADER) or key.startswith(FIRST_INPUT_PREFIX):
                 yield from payloads_of(payload, boxes, which)
     elif isinstance(message, pb.RecordMarkerCommandAttributes | pb.MarkerRecordedEventAttributes):
         # No other marker holds a value of the user.

@@ -104,6 +104,8 @@ class Format:
         self.pauses_on_misuse = since_4
         # A wait for a signal times out as usual after a cancellation, also before Python 3.11.3.
         self.times_out_after_cancellation = since_4
+        # A call or a joining child is compared with the first request of its id, if a codec keeps the node from that.
+        self.compares_first_inputs = since_4
         # No signal overtakes a timer that an unfit signal holds back. Without this, one that fits ends the wait at any time.
         self.holds_late_signals = since_4
         # An input, a signal or an update does not fit a type that would drop one of its keys. For these, it replaces `keeps_set_fields`.

@@ -54,6 +54,10 @@ END_MARKER = "raftoral/end"
 DELAY_HEADER = "raftoral-delay"
 # The header by which a child asks for the run that its id has, and by which its parent's history says that it has got one.
 JOIN_HEADER = "raftoral-join"
+# The header of a child or a call whose caller compares the inputs that the node cannot compare.
+COMPARES_HEADER = "raftoral-compares"
+# With a position from 0, the header that brings such a caller a payload of the first input under its id.
+FIRST_INPUT_PREFIX = "raftoral-first-input-"
 # The signal by which a worker gets a workflow task. The code never sees it.
 WAKE_SIGNAL = "raftoral/wake"
 # The marker with the drawn values and the taken signals of a workflow task.

@@ -19,7 +19,7 @@ import { type Client, codeOf } from "./client";
 import { chosenIdHeader, type Owner, packSignal, RunHandle } from "./handle";
 import type { Limits } from "./limits";
 import { Selection } from "./lists";
-import { checkRepetition, ID_REMEDY, isIdInUse, join, type Wanted } from "./repeats";
+import { checkRemoval, checkRepetition, ID_REMEDY, isIdInUse, join, type Wanted } from "./repeats";
 import { checkOwner, findRun } from "./runs";
 import { type Declaration, declaredSchedule, type Overlap, Scheduled, setSchedule } from "./schedules";
 import { CHECK_FIRST, REPEAT, REPEAT_WITH_ID, Write } from "./writes";
@@ -155,6 +155,7 @@ export class Definition implements DurableFunction<unknown[], unknown> {
       runId = started.runId;
     } catch (error) {
       if (codeOf(error) !== "ALREADY_EXISTS") write.fail(error);
+      checkRemoval(error, id);
       isRefused = isIdInUse(error);
     }
     runId = await join(

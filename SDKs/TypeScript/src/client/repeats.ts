@@ -87,6 +87,16 @@ export function isIdInUse(error: unknown): error is CallError {
   return error instanceof CallError && error.reason === ID_IN_USE_REASON;
 }
 
+/** Throws `IdInUse` if the mark of a removed run has refused a start. Only that refusal names no run. */
+export function checkRemoval(error: unknown, workflowId: string): void {
+  if (!isIdInUse(error) || FIRST_RUN_KEY in error.metadata) return;
+  throw new IdInUse(
+    `the id '${workflowId}' stays taken, because its run was deleted, or has expired without completing: choose another id, ` +
+      "or give the option reuse, with which the steps get fresh keys and act again",
+    workflowId,
+  );
+}
+
 /** Throws unless `error` has refused an equal signal or update. Returns the id of the run that has got the first one. */
 export async function checkRepetition(
   client: Client,
@@ -95,6 +105,7 @@ export async function checkRepetition(
   error: unknown,
 ): Promise<string> {
   if (!isIdInUse(error)) throw error;
+  checkRemoval(error, workflowId);
   const [runId = "", eventId] = [error.metadata[FIRST_RUN_KEY], Number(error.metadata[FIRST_EVENT_KEY] ?? 0)];
   const event = eventId && (await findEvent(client, workflowId, runId, eventId));
   let difference = "a request that is no longer stored, or that this role cannot read";

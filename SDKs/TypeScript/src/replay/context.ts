@@ -6,7 +6,7 @@ import type { Context, Racer, Signal, StepBody, Undo } from "../types";
 import type { Model } from "../values/models";
 import { reservedRefusal } from "../wire/attributes";
 import { milliseconds } from "../wire/durations";
-import { DELAY_HEADER, JOIN_HEADER } from "../wire/names";
+import { COMPARES_HEADER, DELAY_HEADER, JOIN_HEADER } from "../wire/names";
 import { checkKey } from "../wire/object-ids";
 import { checkNames } from "../wire/settings";
 import { put, sizeOf } from "../wire/values";
@@ -198,6 +198,7 @@ class RunContext implements Context {
     );
     if (delay) header.fields[DELAY_HEADER] = delayOf(delay);
     if (join) header.fields[JOIN_HEADER] = put("allowed");
+    if (join && run.rules.comparesFirstInputs) header.fields[COMPARES_HEADER] = put(undefined);
     return new Child(run, control, isAwaited, { ...fn.startFields(id, input, reuse, run.childKey(fn, args)), header }).promise;
   }
 

@@ -20,6 +20,7 @@ import * as api from "../wire/schema";
 import { constantName } from "../wire/settings";
 import { take } from "../wire/values";
 import { newContext } from "./context";
+import { isOtherRequest } from "./first-inputs";
 import { recordedId } from "./ids";
 import { batchFunction } from "./maps/batch";
 import { CALL_REMEDY } from "./objects/calls";
@@ -30,9 +31,9 @@ import type { Run } from "./run";
 import { mismatch } from "./verdict";
 
 const USED_ID_REMEDY =
-  "another run has its id. Choose another id, get the outcome of the same request with the option join, " +
+  "another run has its id, or a removed one had it. Choose another id, get the outcome of the same request with the option join, " +
   "or run the id again after its end with the option reuse";
-const JOIN_REMEDY = "its id stands for another request: choose another id";
+const JOIN_REMEDY = "its id stands for another request, or for a run that has been removed: choose another id";
 const UNNAMED_REFUSAL = "too many runs wait for the one with its id, or no node or worker has its Swift workflow";
 const ID_IS_USED = api.StartChildWorkflowExecutionFailedCause.WORKFLOW_ALREADY_EXISTS;
 const SERVER_ATTRIBUTES = /^(Temporal|Raftoral|BuildIds|BinaryChecksums)/;
@@ -209,6 +210,7 @@ const HANDLERS: Handlers = {
   },
   childWorkflowExecutionStarted(run, event) {
     const child = run.recorded.get(event.initiatedEventId) as Child | undefined;
+    if (child?.comparedInput && isOtherRequest(event.header, child.comparedInput)) return childRefused(run, event, ID_IS_USED);
     if (!child?.isAwaited) return ended(run, event.initiatedEventId)?.end(child?.workflowId);
     const join = event.header.fields[JOIN_HEADER];
     child.isJoined = Boolean(join) && take(join) === "joined";

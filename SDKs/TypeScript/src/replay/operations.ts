@@ -5,7 +5,7 @@ import { UsageError } from "../errors";
 import type { Duration, StepOptions } from "../options";
 import type { StepBody } from "../types";
 import { duration, lengthOf, milliseconds } from "../wire/durations";
-import { JOIN_HEADER, STEP_ID_KEY, TICKET_ENCODING, UNDOES_KEY } from "../wire/names";
+import { COMPARES_HEADER, JOIN_HEADER, STEP_ID_KEY, TICKET_ENCODING, UNDOES_KEY } from "../wire/names";
 import type { Init } from "../wire/protobuf";
 import { type Command, CommandType, type Header, ParentClosePolicy, type Payload, type Payloads } from "../wire/schema";
 import { checkNames } from "../wire/settings";
@@ -207,6 +207,8 @@ export class Child extends Operation {
   readonly mayJoin: boolean;
   /** It has got the run that somebody else has started under its id. */
   isJoined = false;
+  /** Only one that has asked for the first input of its id keeps its own. */
+  readonly comparedInput?: Payloads;
 
   /** Without `start` it has no command, and its caller ends it. */
   constructor(run: RunState, control: string, isAwaited: boolean, start?: Start) {
@@ -216,6 +218,7 @@ export class Child extends Operation {
     this.workflowId = start?.workflowId ?? "";
     if (start) this.inputByteCount = sizeOf(start.input as Payloads);
     this.mayJoin = Boolean(start?.header?.fields?.[JOIN_HEADER]);
+    if (start?.header?.fields?.[COMPARES_HEADER]) this.comparedInput = start.input as Payloads;
   }
 
   noteRecord(workflowId: string, _header: Header): void {

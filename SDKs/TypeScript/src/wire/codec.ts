@@ -3,6 +3,7 @@
 import { CallError, ignore, UsageError } from "../errors";
 import type { Codec } from "../options";
 import {
+  FIRST_INPUT_PREFIX,
   KEYS_HEADER,
   NOTES_KEY,
   PIN_MARKER,
@@ -94,8 +95,10 @@ export function* payloadsOf(
       yield memo.fields[ENCODED_PROGRESS_MEMO];
     }
   } else if (name === "Header") {
-    for (const key of [SIGNALS_HEADER, KEYS_HEADER, SALT_HEADER])
-      yield* payloadsOf("Payload", (message as Header).fields[key], repacks, which);
+    const { fields } = message as Header;
+    const firstInput = Object.keys(fields).filter((key) => key.startsWith(FIRST_INPUT_PREFIX));
+    for (const key of [SIGNALS_HEADER, KEYS_HEADER, SALT_HEADER, ...firstInput])
+      yield* payloadsOf("Payload", fields[key], repacks, which);
   } else if (name === "RecordMarkerCommandAttributes" || name === "MarkerRecordedEventAttributes") {
     // No other marker holds a value of the user.
     const { markerName, details } = message as MarkerRecordedEventAttributes;

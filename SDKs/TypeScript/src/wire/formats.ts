@@ -86,6 +86,8 @@ export class Format {
   readonly hasExactIntegers = this.number >= 4;
   /** A step that throws `UsageError` pauses at once. Without this, that is its final failure. */
   readonly pausesOnMisuse = this.number >= 4;
+  /** A call or a joining child is compared with the first request of its id, if a codec keeps the node from that. */
+  readonly comparesFirstInputs = this.number >= 4;
   /** No signal overtakes a timer that an unfit signal holds back. Without this, one that fits ends the wait at any time. */
   readonly holdsLateSignals = this.number >= 4;
   /** It counts as a loss if a second copy of a class misses its serializer, or if a `Date` has a property. */

@@ -54,6 +54,10 @@ export const END_MARKER = "raftoral/end";
 export const DELAY_HEADER = "raftoral-delay";
 /** The header by which a child asks for the run that its id has, and by which its parent's history says that it has got one. */
 export const JOIN_HEADER = "raftoral-join";
+/** The header of a child or a call whose caller compares the inputs that the node cannot compare. */
+export const COMPARES_HEADER = "raftoral-compares";
+/** With a position from 0, the header that brings such a caller a payload of the first input under its id. */
+export const FIRST_INPUT_PREFIX = "raftoral-first-input-";
 /** The signal by which a worker gets a workflow task. The code never sees it. */
 export const WAKE_SIGNAL = "raftoral/wake";
 /** The marker with the drawn values and the taken signals of a workflow task. */

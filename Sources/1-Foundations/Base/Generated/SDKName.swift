@@ -56,6 +56,10 @@ package enum SDKName {
     package static let delayHeader = "raftoral-delay"
     /// The header by which a child asks for the run that its id has, and by which its parent's history says that it has got one.
     package static let joinHeader = "raftoral-join"
+    /// The header of a child or a call whose caller compares the inputs that the node cannot compare.
+    package static let comparesHeader = "raftoral-compares"
+    /// With a position from 0, the header that brings such a caller a payload of the first input under its id.
+    package static let firstInputPrefix = "raftoral-first-input-"
     /// The signal by which a worker gets a workflow task. The code never sees it.
     package static let wakeSignal = "raftoral/wake"
     /// The marker with the drawn values and the taken signals of a workflow task.

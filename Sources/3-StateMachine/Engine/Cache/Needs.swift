@@ -127,7 +127,11 @@ extension ExecutionMachine {
 
     @discardableResult
     func need(_ name: RunName, at milliseconds: Int64, _ needs: inout Needs) -> Execution? {
-        if let run = cache[name] { return exists(run, at: milliseconds) ? run : nil }
+        if let run = cache[name] {
+            if exists(run, at: milliseconds) { return run }
+            if name.mayHaveMark, cache.mark(for: name) == nil { needs.names.append(name) }
+            return nil
+        }
         if !cache.isAbsent(name) { needs.names.append(name) }
         return nil
     }

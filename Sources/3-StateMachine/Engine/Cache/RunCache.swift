@@ -54,6 +54,10 @@ package final class RunCache {
     private var byName: [RunName: Execution] = [:]
     /// Names that the store does not have either.
     private var absent: Set<RunName> = []
+    /// The marks of workflow ids, as far as they are known. An absent name without an entry has none.
+    private var marks: [RunName: IDMark] = [:]
+    /// The marks that a fetch may miss, each with the number of the batch that writes it.
+    private var recentMarks: [RunName: (mark: IDMark, batch: UInt64)] = [:]
     /// The runs that may leave, in the order in which eviction passes them.
     private var queue: Deque<Execution> = []
     private var changed: [Execution] = []
@@ -109,6 +113,32 @@ package final class RunCache {
 
     /// For a name that has no run here: whether the store has none either.
     package func isAbsent(_ name: RunName) -> Bool { isComplete || name == .index(0) || absent.contains(name) }
+
+    // MARK: - Marks of ids
+
+    /// Nil: only the store can tell.
+    func mark(for name: RunName) -> IDMark? { marks[name] ?? (isAbsent(name) ? IDMark.absent : nil) }
+
+    func leave(_ new: IDMark, for name: RunName) {
+        if let known = mark(for: name) { marks[name] = max(known, new) }
+        recentMarks[name] = (max(new, recentMarks[name]?.mark ?? .absent), takenBatch + 1)
+    }
+
+    /// Takes the store's answer, which follows that about the run of the name.
+    func learn(mark stored: IDMark, for name: RunName) {
+        let latest = max(stored, recentMarks[name]?.mark ?? .absent, marks[name] ?? .absent)
+        if latest != .absent || !absent.contains(name) { marks[name] = latest }
+    }
+
+    /// The marks that the next batch has to write, in the order of their names.
+    var unwrittenMarks: [StoredIDMark] {
+        var unwritten: [StoredIDMark] = []
+        for (name, recent) in recentMarks where recent.batch > takenBatch {
+            guard case .newest(let namespace, let id) = name else { continue }
+            unwritten.append(StoredIDMark(namespace: namespace, workflowID: id.text, mark: recent.mark))
+        }
+        return unwritten.ordered { ($0.namespace, UTF8Key($0.workflowID)) < ($1.namespace, UTF8Key($1.workflowID)) }
+    }
 
     // MARK: - Changing
 
@@ -193,6 +223,8 @@ package final class RunCache {
     /// Returns the runs of the batch.
     func didStore() -> [Execution] {
         defer { (written, durableBatch) = ([], takenBatch) }
+        let readBatch = fetchedBatch ?? takenBatch
+        if !recentMarks.isEmpty { recentMarks = recentMarks.filter { $0.value.batch > readBatch } }
         for run in written {
             enqueue(run)
             mark(run, isDormant: !run.cached.isChanged && run.activities.areAllExhausted)
@@ -208,7 +240,10 @@ package final class RunCache {
     /// Evicts the runs that were not used for the longest time, about, as far as the store has them.
     /// - Parameter release: false keeps the run.
     func evict(byteCountMax: Int, countMax: Int, release: (Execution) -> Bool) {
-        if absent.count > countMax / 8 { absent = [] }
+        if absent.count + marks.count > countMax / 8 {
+            if !marks.isEmpty { isComplete = false }
+            (absent, marks) = ([], [:])
+        }
         if count >= Self.smallCount { reserve(runCount: min(countMax, byteCountMax / Execution.memoryByteCountMin)) }
         for _ in 0..<min(queue.count, Self.passedCountMax) {
             let isFull = byteCount > byteCountMax || count > countMax
@@ -245,6 +280,13 @@ package final class RunCache {
         byteCount -= run.cached.byteCount
         evictedCount += 1
         isComplete = false
+    }
+}
+
+extension RunName {
+    /// Whether it names the newest run of a workflow id. Whoever fetches such a name also fetches the mark of that id.
+    package var mayHaveMark: Bool {
+        if case .newest(let section, _) = self { section.kind == .workflow } else { false }
     }
 }
 

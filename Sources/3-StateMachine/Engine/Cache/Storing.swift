@@ -27,6 +27,7 @@ package struct StoredTotals {
     package var owners: [(run: LogIndex, owner: RunOwner)] = []
     package var slots: [(namespace: Namespace.Number, slot: Slot, isOfRuns: Bool, count: Int)] = []
     package var hasObjects = false
+    package var hasMarks = false
     package var firstDeadline: ExecutionMachine.Deadline?
 
     package init() {}
@@ -45,6 +46,9 @@ extension ExecutionMachine {
     }
 
     // MARK: - Writing
+
+    /// The marks of ids that belong into the next batch. Read them before `takeChangedRuns`.
+    package var unwrittenMarks: [StoredIDMark] { cache.unwrittenMarks }
 
     /// Runs that have changed since the last time, with their new events. They stay in memory until `didStore`.
     package func takeChangedRuns() -> [StoredExecution] {
@@ -127,7 +131,8 @@ extension ExecutionMachine {
 
     /// - Parameter runs: below level 7, those that entries can find.
     package func restore(_ totals: StoredTotals, remembering runs: [Execution]) {
-        cache.isComplete = totals.runningCounts.isEmpty && totals.endedCounts.isEmpty && !totals.hasObjects
+        cache.isComplete =
+            totals.runningCounts.isEmpty && totals.endedCounts.isEmpty && !totals.hasObjects && !totals.hasMarks
         for (number, count) in totals.runningCounts {
             guard let namespace = namespaces[held: number] else { continue }
             namespace.runningCount = count
@@ -147,13 +152,19 @@ extension ExecutionMachine {
     // MARK: - Fetching
 
     /// Takes what the store has answered. Where the cache knows better by now, that stays.
-    package func take(fetched runs: [Execution], answers: [(name: RunName, run: LogIndex?)]) {
+    /// - Parameter marks: of the answered names that have one.
+    package func take(
+        fetched runs: [Execution], answers: [(name: RunName, run: LogIndex?)], marks: [RunName: IDMark] = [:]
+    ) {
         for run in runs where cache[run.id.index] == nil {
             run.isForgotten = !rules.readsStore
             take(run, isNewest: run.isRunning)
             if rules.readsStore, dropStoredEvents(of: run) { cache.measure(run) }
         }
-        for (name, run) in answers { cache.learn(name, is: run) }
+        for (name, run) in answers {
+            cache.learn(name, is: run)
+            if name.mayHaveMark { cache.learn(mark: marks[name] ?? .absent, for: name) }
+        }
     }
 
     package func take(fetched events: [EventLog.Piece], of index: LogIndex) {

@@ -242,7 +242,8 @@ extension Temporal.StartChildWorkflowExecutionCommandAttributes {
         .childWorkflowExecutionStarted(
             namespace: namespace, initiatedEventID: initiatedID,
             workflowExecution: .init(workflowID: workflowID, runID: answer.runID), workflowType: workflowType,
-            header: answer.isJoined ? JoinHeader.joined.added(to: header) : header)
+            header: FirstInput.add(
+                answer.firstInput, to: answer.isJoined ? JoinHeader.joined.added(to: header) : header))
     }
 
     /// The same start as a client asks for it.

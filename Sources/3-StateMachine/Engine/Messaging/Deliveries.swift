@@ -154,7 +154,10 @@ package struct Deliveries {
         let isCall = engine.objects.isCall(request)
         if !isCall, let answer = join(request, for: parent, &change) { return answer }
         if isCall || engine.rules.delaysChildren && !change.injectedBugs.contains(.ignoresDelaysOfChildren) {
-            guard request.takeDelayFromHeader() else { return MessageAnswer(outcome: .refused) }
+            guard request.takeDelayFromHeader(engine.rules) else { return MessageAnswer(outcome: .refused) }
+        }
+        guard let first = isCall ? firstInput(ofCall: request, by: parent) : [] else {
+            return MessageAnswer(outcome: .alreadyExists)
         }
         if !isCall, request.priority.isEmpty || engine.rules.obeysAllFields {
             request.priority = Temporal.Priority.merge(request.priority, into: parentPriority)
@@ -165,9 +168,9 @@ package struct Deliveries {
         do { _ = try engine.starts.versioning(for: start) } catch { return MessageAnswer(outcome: .invalidOverride) }
         do {
             if case .started(_, let runID, _, _) = try engine.starts.apply(start, &change) {
-                return MessageAnswer(outcome: .done, runID: runID)
+                return MessageAnswer(outcome: .done, runID: runID, firstInput: first)
             }
-        } catch .alreadyStarted, .alreadyEnded, .otherStart {
+        } catch .alreadyStarted, .alreadyEnded, .otherStart, .removedID {
             return MessageAnswer(outcome: .alreadyExists)
         } catch {}
         return MessageAnswer(outcome: engine.rules.namesRefusalsOfChildren ? .refused : .alreadyExists)

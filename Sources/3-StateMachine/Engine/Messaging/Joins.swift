@@ -126,7 +126,8 @@ extension ChildPart {
 extension Deliveries {
     /// Answers the start of a child that may join, if its id is used. Nil: the start continues as any other.
     ///
-    /// Only equal types, queues and stored inputs are the same request. The node cannot look behind a codec, so it refuses other bytes.
+    /// Only equal types, queues and stored inputs are the same request. The node cannot look behind a codec, so it refuses other bytes,
+    /// unless the parent compares them itself.
     func join(_ request: Temporal.StartWorkflowExecutionRequest, for parent: ParentExecution, _ change: inout Change)
         -> MessageAnswer?
     {
@@ -135,9 +136,11 @@ extension Deliveries {
         else { return nil }
         let digest = RequestDigest(
             names: [request.workflowType.name, request.taskQueue.name], payloads: request.input[...])
+        let likeness = last.chosenIDs.firstStart.map(digest.likeness)
+        let firstInput = likeness == .unknown && request.asksToCompare(engine.rules) ? last.comparableInput : nil
         // A run that joined itself would wait forever.
         guard !last.call.isOne, !request.workflowID.isExactly(parent.execution.workflowID),
-            last.chosenIDs.firstStart.map(digest.likeness) == .same
+            likeness == .same || firstInput != nil
         else {
             reached("a child has the id of another request")
             return MessageAnswer(outcome: .alreadyExists)
@@ -145,7 +148,7 @@ extension Deliveries {
         guard last.joins.hasRoom else { return MessageAnswer(outcome: .refused) }
         reached("a child joins the run of its id")
         engine.update(last, &change) { last, _ in last.joins.add(parent) }
-        return MessageAnswer(outcome: .done, runID: last.state.firstRunID, isJoined: true)
+        return MessageAnswer(outcome: .done, runID: last.state.firstRunID, isJoined: true, firstInput: firstInput ?? [])
     }
 
     func remove(joiner: ParentExecution, of execution: Temporal.WorkflowExecution, _ change: inout Change) {

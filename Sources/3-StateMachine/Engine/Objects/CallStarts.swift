@@ -101,10 +101,10 @@ extension Temporal.StartWorkflowExecutionRequest {
     }
 
     /// Temporal's command for a child has no start delay, so a header has it, in milliseconds. False: that header is malformed.
-    mutating func takeDelayFromHeader() -> Bool {
+    mutating func takeDelayFromHeader(_ rules: Rules) -> Bool {
         guard let text = HeaderFields(header)[Self.delayHeader] else { return true }
-        guard let delay = Int64(text), delay >= 0 else { return false }
-        workflowStartDelay = .init(milliseconds: delay)
+        guard let delay = Int64(text), delay >= 0 || rules.takesPastDelays else { return false }
+        workflowStartDelay = .init(milliseconds: max(0, delay))
         shortenDurations()
         return true
     }

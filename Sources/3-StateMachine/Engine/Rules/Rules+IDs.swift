@@ -13,3 +13,13 @@ extension Rules {
     /// A refusal for the backlog of an object has a reason code. Before: only its message told it from a quota.
     var namesFullBacklogs: Bool { isLevel11 }
 }
+
+// Level 12.
+extension Rules {
+    /// A deleted function or Swift workflow keeps its id taken, and so does one that has not completed. Before: the id was free.
+    var marksIDs: Bool { isLevel12 }
+    /// A caller that asks for it gets the first input under its id, if a codec has encoded that. Before: any such call joined.
+    var letsCallersCompare: Bool { isLevel12 }
+    /// A child or a call with a negative delay begins now. Before: it was refused.
+    var takesPastDelays: Bool { isLevel12 }
+}

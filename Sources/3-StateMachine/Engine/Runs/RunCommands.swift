@@ -73,7 +73,9 @@ extension ExecutionCommand.Delete: RulesLevelCommand {
     func receivers(from run: Execution) -> [RunName] { run.outbox.receiversOfEnd + run.call.namesOfNextCaller }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        engine.update(try engine.find(self.execution), &change) { run, change in
+        let run = try engine.find(self.execution)
+        defer { engine.marks.leave(for: run, at: change.now) }
+        return engine.update(run, &change) { run, change in
             run.call.warnCallers()
             return run.delete(&change)
         }

@@ -69,6 +69,8 @@ package struct RunStarts {
                     workflowID: request.workflowID, runID: last.state.runID, startRequestID: last.request.requestID,
                     firstRunID: last.state.firstRunID)
             }
+        } else if !engine.objects.isCall(request), engine.marks.refuses(start, change) {
+            throw .removedID(request.workflowID)
         }
         if let result = try applyReusePolicy(start) { return result }
         if let other = engine.formerRuns?.runningRun(workflowID: request.workflowID) {

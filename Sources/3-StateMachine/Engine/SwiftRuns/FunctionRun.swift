@@ -99,7 +99,13 @@ package struct SwiftPart: RunPart {
         case .timerFiredEventAttributes(let fired):
             complete(HistoryEvent.position(of: fired.timerID), nil, "", index, time)
         case .childWorkflowExecutionStartedEventAttributes(let child):
-            complete(position(ofUnawaitedChild: child.initiatedEventID), .null, "", index, time)
+            let first = FirstInput.read(from: child.header)
+            if first.isEmpty {
+                complete(position(ofUnawaitedChild: child.initiatedEventID), .null, "", index, time)
+            } else {
+                let value = RunObjects.value(ofFirstInput: first)
+                complete(position(ofWork: child.initiatedEventID), value, RunObjects.uncomparedFailure, index, time)
+            }
         case .startChildWorkflowExecutionFailedEventAttributes(let failed) where isRefusedJoin(failed):
             if let position = position(ofWork: failed.initiatedEventID) { run.function?.forgetChild(at: position) }
         case .externalWorkflowExecutionSignaledEventAttributes(let sent):

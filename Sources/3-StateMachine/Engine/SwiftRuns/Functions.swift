@@ -159,6 +159,7 @@ struct SwiftCommands {
             )
         }
         let command = ExecutionCommand.Start(start, change)
+        if last == nil, engine.marks.refuses(command, change) { throw .removedID(start.workflowID) }
         do throws(ExecutionRejection) { _ = try engine.starts.begin(command, after: last, &change) } catch {
             throw .invalid("the run cannot begin: \(error)")
         }

@@ -39,6 +39,7 @@ extension SwiftPart {
         stall(
             "\(StallCause.refusedCall.rawValue): the child \"\(failed.workflowID.shortened(to: 200))\" has not started, "
                 + "because its id stands for another request: give the child another id, or an `idReuse` in its options. "
+                + "The id of a run that was deleted, or has expired without completing, stays taken, too. "
                 + "A child gets the outcome of another workflow only if their types and their stored inputs are equal, "
                 + "which a codec or a `Set` may prevent",
             change)

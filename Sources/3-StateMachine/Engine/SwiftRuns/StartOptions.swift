@@ -21,6 +21,7 @@ extension SwiftCommands {
             case (.alreadyStarted, let last?): throw .alreadyExists(last)
             case (.alreadyEnded, let last?): throw .alreadyEnded(last)
             case (.otherStart, let last?): throw isRunning ? .alreadyExists(last) : .alreadyEnded(last)
+            case (.removedID(let id), _): throw .removedID(id)
             case (.exhausted(let reason), _) where engine.scope.reachedQuota() != nil || error == .awaitsRoom:
                 throw .quotaReached(reason)
             case (.exhausted, _):

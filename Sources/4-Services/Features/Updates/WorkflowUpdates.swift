@@ -251,7 +251,8 @@ struct UpdateCalls: NamespaceService {
         starts.begin(command, for: JointOperation.start.of(call)) { result in
             if case .success(.refused(let rejection)) = result {
                 switch rejection {
-                case .alreadyStarted, .alreadyEnded, .invalid: return rejection.fail(JointOperation.start.of(call))
+                case .alreadyStarted, .alreadyEnded, .removedID, .invalid:
+                    return rejection.fail(JointOperation.start.of(call))
                 default: return rejection.fail(JointOperation.update().of(call))
                 }
             }

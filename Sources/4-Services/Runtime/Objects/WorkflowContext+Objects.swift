@@ -94,6 +94,8 @@ extension WorkflowContext {
         let call: Call
         var delegation: Command.Delegation
         let isOfSaga: Bool
+        /// Nil unless the run compares the call with the first one of its id.
+        var compared: LoopBound<CallRequest>?
     }
 
     private func callingExecution() throws -> RunExecution {
@@ -139,18 +141,45 @@ extension WorkflowContext {
             parentEnd: role == .started ? .abandon : .unspecified, options: options, header: header,
             arguments: arguments,
             salt: execution.run.objects.salt == nil ? try JSON.encode(salt) : nil)
-        return PreparedCall(object: object, call: call, delegation: delegation, isOfSaga: isOfSaga)
+        var prepared = PreparedCall(object: object, call: call, delegation: delegation, isOfSaga: isOfSaga)
+        if request.chosenID != nil, execution.run.format.comparesCalls {
+            prepared.compared = LoopBound(request, to: execution.executor.scheduler.loop)
+        }
+        return prepared
+    }
+
+    private func delegate(_ prepared: PreparedCall, compares: Bool) async throws -> HistoryEvent {
+        try await awaited(prepared.call) { _, _, claim in
+            var delegation = prepared.delegation
+            delegation.position = claim.position
+            delegation.call = claim.marks
+            if compares { delegation.header = delegation.header.setting(header: SDKName.comparesHeader, to: "") }
+            return .delegation(delegation)
+        }
+    }
+
+    /// If a codec keeps the node from comparing the call with the first one of its id, the record has that first input. An equal call
+    /// is then made again, and gets the outcome.
+    private func comparedRecord(of prepared: PreparedCall) async throws -> HistoryEvent {
+        var record = try await delegate(prepared, compares: prepared.compared != nil)
+        guard let compared = prepared.compared, record.failure == RunObjects.uncomparedFailure else { return record }
+        let first: [Payload] = try RunObjects.firstInput(in: record.value).map { stored in
+            guard let plain = execution.value.decoded(stored, of: "the first input of the call") else {
+                throw CancellationError()
+            }
+            return plain
+        }
+        let own = [prepared.delegation.input ?? .null] + prepared.delegation.arguments
+        if compared.value.isSame(own, as: first) { return try await delegate(prepared, compares: false) }
+        record.value = nil
+        record.failure = RunObjects.usedIDFailure
+        return record
     }
 
     fileprivate func record(of prepared: PreparedCall) async throws -> HistoryEvent {
         let id = prepared.delegation.workflowID
         if !prepared.call.isCompensation { WorkflowSaga.current?.lastCalls[UTF8Key(prepared.object.text)] = id }
-        let record = try await awaited(prepared.call) { _, _, claim in
-            var delegation = prepared.delegation
-            delegation.position = claim.position
-            delegation.call = claim.marks
-            return .delegation(delegation)
-        }
+        let record = try await comparedRecord(of: prepared)
         // An error would make this saga undo what the other run relies on.
         guard prepared.isOfSaga, record.failure == RunObjects.usedIDFailure else { return record }
         let rest =

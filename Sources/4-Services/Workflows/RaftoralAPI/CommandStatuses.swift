@@ -10,7 +10,7 @@ extension CommandRejection {
         if self == .moved { return .moved }
         let code: GRPCCode =
             switch self {
-            case .alreadyExists, .alreadyEnded: .alreadyExists
+            case .alreadyExists, .alreadyEnded, .removedID: .alreadyExists
             case .unknownRun, .unknownTimer: .notFound
             case .runEnded, .runStalled, .staleEpoch, .positionConflict, .timerNotDue: .failedPrecondition
             case .limitExceeded(let limit, _, _): limit.isOfTheRequest ? .invalidArgument : .resourceExhausted

@@ -124,6 +124,7 @@ package struct WorkflowService: NamespaceService {
             }
             let remedy = ". It was started with another type or input: look at that run, or choose another id"
             call.fail(GRPCStatus(.alreadyExists, message + remedy), details: .reason(.idInUse))
+        case .refused(.removedID): call.fail(result.status, details: .reason(.idInUse))
         default: call.fail(result.status.code, result.status.message)
         }
     }

@@ -17,6 +17,8 @@ struct Fetch: Sendable {
         var runs: [Execution] = []
         /// A name is missing if the fetch had grown too large before it.
         var answers: [(name: RunName, run: LogIndex?)] = []
+        /// Of the answered workflow ids that have one.
+        var marks: [RunName: IDMark] = [:]
         var histories: [(run: LogIndex, events: [EventLog.Piece])] = []
         /// Why runs cannot be read although their pages are sound.
         var failures: [RunName: String] = [:]
@@ -26,13 +28,14 @@ struct Fetch: Sendable {
         mutating func add(_ other: Result) {
             runs += other.runs
             answers += other.answers
+            marks.merge(other.marks, uniquingKeysWith: max)
             histories += other.histories
             failures.merge(other.failures) { first, _ in first }
             if let next = other.nextDeadline { nextDeadline = min(next, nextDeadline ?? next) }
         }
 
         func give(to engine: ExecutionMachine) {
-            engine.take(fetched: runs, answers: answers)
+            engine.take(fetched: runs, answers: answers, marks: marks)
             for (run, events) in histories { engine.take(fetched: events, of: run) }
         }
     }
@@ -91,6 +94,7 @@ struct Fetch: Sendable {
             let index = try reader.index(of: name)
             if let index, try !add(index, as: name) { continue }
             result.answers.append((name, index))
+            if let mark = try IDMarkRows.mark(for: name, in: database) { result.marks[name] = mark }
         }
         guard let due else { return result }
         // Entries that wait must not keep timers from firing.

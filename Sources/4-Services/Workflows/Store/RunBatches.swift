@@ -49,7 +49,14 @@ struct RunBatches {
 
     mutating func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
         (outcome, milliseconds, hasMore) = (Outcome(), engine.newestMilliseconds, false)
+        let marks = engine.unwrittenMarks
         let (runs, expiries) = (engine.takeChangedRuns(), engine.namespaces.expiries(at: milliseconds))
+        // Expired marks go whenever their namespace gets new ones or loses runs, so they need no time of their own.
+        var numbers: Set<Namespace.Number> = Set(marks.map(\.namespace))
+        for expiry in expiries { numbers.insert(expiry.namespace) }
+        let markExpiries: [MarkExpiry] = numbers.ordered().compactMap {
+            engine.namespaces[number: $0]?.markExpiry(at: engine.newestMilliseconds)
+        }
         let dropped = engine.takeDroppedRows()
         batch.perform { [indexes, outcome, limits = engine.limits] database throws(StorageError) in
             var writer = RunWriter(database, indexes: indexes)
@@ -57,12 +64,14 @@ struct RunBatches {
             var budget = RunWriter.Budget(runCount: Self.deletedCountPerBatchMax + 2 * runs.count)
             let hasFreePages = try database.deleting { pageCountMax throws(StorageError) in
                 try writer.write(all: runs)
+                try IDMarkRows.write(marks, to: database)
                 try writer.delete(dropped)
                 budget.runCount = min(budget.runCount, max(2, pageCountMax / Self.pageCountPerDeletion))
                 for (namespace, ends) in expiries {
                     outcome.oldestEnds[namespace] = .some(
                         try writer.deleteRuns(of: namespace, endedIn: ends, &budget))
                 }
+                for expiry in markExpiries { try IDMarkRows.deleteExpired(expiry, in: database, &budget) }
                 try writer.deleteNamespaces(&budget)
                 try writer.finish()
                 try database.execute(UsageRows.confirmation, [])

@@ -209,6 +209,7 @@ package struct RunReader {
             totals.owners.append(
                 (LogIndex($0.number(0)), RunOwner(node: NodeID($0.number(1)), incarnation: Incarnation($0.number(2)))))
         }
+        totals.hasMarks = try IDMarkRows.hasAny(in: database)
         try SlotRows.read(into: &totals, from: database)
         try UsageRows.read(into: &totals, from: database)
         for namespace in namespaces { totals.oldestEnds[namespace] = try oldestEnd(in: namespace) }

@@ -40,6 +40,7 @@ struct RunSalvage {
             }
         }
         try supersedePredecessors(of: lost, source)
+        try IDMarkRows.salvage(from: source, to: target)
     }
 
     /// As after a deletion, an earlier run must not become the newest of its workflow. Nor must an object look new.

@@ -93,7 +93,8 @@ package enum RunTables {
 
     static func tables(indexes: [any RunIndex.Type]) -> Tables {
         var tables = Tables(
-            creation: creation + WaitRows.creation + RecentEnds.creation + UsageRows.creation + RowPacker.creation,
+            creation: creation + WaitRows.creation + RecentEnds.creation + UsageRows.creation + RowPacker.creation
+                + IDMarkRows.creation,
             removal: "")
         tables.salvage = { source, target throws(StorageError) in
             try RunSalvage(target: target, indexes: indexes).copy(from: source)

@@ -304,6 +304,7 @@ package struct RunWriter {
             for section in RunKind.sections(of: Namespace.Number(clamping: number)) {
                 try delete("namespace = ?", [.int(section)], &budget)
             }
+            try IDMarkRows.deleteAll(of: number, in: database, &budget)
             guard !budget.isSpent else { return }
             try database.execute(
                 "DELETE FROM run_tasks WHERE (\(Self.taskKey)) IN (SELECT \(Self.taskKey) FROM run_tasks WHERE namespace = ? LIMIT ?)",

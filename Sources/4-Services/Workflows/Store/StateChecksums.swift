@@ -22,10 +22,12 @@ struct StateChecksums: Sendable {
     ]
 
     private let after: LogIndex
+    private let markExpiries: [MarkExpiry]
     private var namespaces: [Namespace.Number: (name: String, expiry: Int64)] = [:]
 
     init(of engine: ExecutionMachine, after: LogIndex) {
         self.after = after
+        markExpiries = engine.namespaces.held.map { $0.markExpiry(at: engine.newestMilliseconds) }
         for space in engine.namespaces.held {
             namespaces[space.number] = (space.name, space.expiry(at: engine.newestMilliseconds))
         }
@@ -40,6 +42,12 @@ struct StateChecksums: Sendable {
             try database.each("SELECT * FROM \(rows)", []) { table.checksum &+= UInt64($0.checksum) }
             // A store of release 0.6.0 may lack this table, and must have the checksums of one with an empty table.
             if table.name != "message_answers" || table.checksum != 0 { result.tables.append(table) }
+        }
+        if after == 0 {
+            var marks = TableChecksum(name: "id_marks")
+            marks.checksum = try IDMarkRows.checksum(markExpiries, in: database)
+            // Nodes of release 0.7 lack this table.
+            if marks.checksum != 0 { result.tables.append(marks) }
         }
         try addRuns(to: &result, database)
         return result

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralModel
 import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralRuntime
@@ -38,6 +39,7 @@ extension ExecutionRejection {
                 .alreadyExists,
                 "the id '\(workflowID)' is in use by run \(runID), which was started with another function, method, queue "
                     + "or input: look at that run, or choose another id")
+        case .removedID(let id): CommandRejection.removedID(id).status
         case .idInUse(let kind, let id, let runID, let eventID):
             .init(
                 .alreadyExists,
@@ -67,6 +69,7 @@ extension ExecutionRejection {
                 Temporal.WorkflowExecutionAlreadyStartedFailure(
                     startRequestID: requestID, runID: runID, firstExecutionRunID: first)
             ).adding(.reason(.idInUse, [(SDKName.firstRunKey, first), (SDKName.firstEventKey, "1")]))
+        case .removedID: StatusDetails(Temporal.WorkflowExecutionAlreadyStartedFailure()).adding(.reason(.idInUse))
         case .closing: .init(Temporal.ResourceExhaustedFailure(cause: .busyWorkflow, scope: .namespace))
         case .notReady: .init("temporal.api.errordetails.v1.WorkflowNotReadyFailure", [])
         case .namespaceNotFound(let name): .namespaceNotFound(name)

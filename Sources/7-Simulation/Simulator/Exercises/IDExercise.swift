@@ -54,6 +54,24 @@ struct IDExercise {
         try client.require(second != runID, "a start that reuses the id has found the ended run")
         try client.expect("the seed of a start that reuses the id", await seed(of: second), is: "")
         try await playCalls()
+        try await playDeletion()
+    }
+
+    /// The id of a deleted function stays taken, also after its rows are gone, until a start reuses it.
+    private func playDeletion() async throws {
+        var request = start(input: "first", requestID: "before the deletion")
+        request.workflowID = "deleted"
+        let run = Temporal.WorkflowExecution(workflowID: "deleted", runID: try await client.send(request).runID)
+        try await client.send(
+            Temporal.DeleteWorkflowExecutionRequest(namespace: client.namespace, workflowExecution: run),
+            unless: .notFound)
+        request.requestID = "after the deletion"
+        let answer = try await client.send(request, unless: .alreadyExists)
+        try client.require(answer == nil, "a start has taken the id of a deleted function")
+        request.requestID = "reuse after the deletion"
+        request.workflowIDReusePolicy = .allowDuplicate
+        let runID = try await client.send(request).runID
+        try client.require(runID != run.runID, "a start that reuses the id has found the deleted run")
     }
 
     private func repeatStart(_ phase: String) async throws {

@@ -96,7 +96,7 @@ final class BareCluster {
         answers.append((agenda.now, name, result))
         switch result {
         case .refused(.notFound), .refused(.invalid), .refused(.precondition), .refused(.alreadyStarted),
-            .refused(.alreadyEnded):
+            .refused(.alreadyEnded), .refused(.removedID):
             for call in calls { call.wasRefused() }
         // The server reports the other rejections as passing, which promises nothing.
         case .refused: break

@@ -4533,10 +4533,14 @@ struct  Raftoral__Engine__MessageAnswer
    * to the start of a child, as in PendingChild
    */
   protobuf_c_boolean is_joined;
+  /*
+   * to the same: Payloads that the caller has to compare with its own input
+   */
+  ProtobufCBinaryData first_input;
 };
 #define RAFTORAL__ENGINE__MESSAGE_ANSWER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__message_answer__descriptor) \
-    , 0, RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, NULL, 0,NULL, 0, 0, 0 }
+    , 0, RAFTORAL__ENGINE__MESSAGE_OUTCOME__MESSAGE_OUTCOME_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, NULL, 0,NULL, 0, 0, 0, {0,NULL} }
 
 
 struct  Raftoral__Engine__StoredAnswer

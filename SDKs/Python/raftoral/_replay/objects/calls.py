@@ -15,7 +15,7 @@ from ..._errors import RunFailed
 from ..._values import MISSING, STRICT, Record, canonical, ending, error_of, labels_of, record_of
 from ..._wire import schema as pb
 from ..._wire.messages import command, duration
-from ..._wire.names import KEYS_HEADER, METHOD_HEADER, NOTES_KEY, SAGA_HEADER, UNDOES_HEADER
+from ..._wire.names import COMPARES_HEADER, KEYS_HEADER, METHOD_HEADER, NOTES_KEY, SAGA_HEADER, UNDOES_HEADER
 from ..definitions import Definition
 from ..ids import well_formed
 from ..loop import Future, Task
@@ -95,6 +95,7 @@ class ObjectCall(Child):
         attributes = start.start_child_workflow_execution_command_attributes
         self.workflow_id = attributes.workflow_id
         self.keys = values.take(attributes.header.fields[KEYS_HEADER])
+        self.compared_input = attributes.input if COMPARES_HEADER in attributes.header.fields else None
         self.is_in_saga = SAGA_HEADER in attributes.header.fields
         self.is_awaited = attributes.parent_close_policy != pb.PARENT_CLOSE_POLICY_ABANDON
         # The cancelled tasks that wait for it, from the innermost, with their `cancelling()` after the first request.
@@ -178,6 +179,8 @@ def prepare_call(
     keys_name = run.next_id(f"keys {name} {options.get('id', '')} {given}")
     header = run.header_for(keys_name, True, is_awaited, options.get("delay"))
     values.put(callee.method, header.fields[METHOD_HEADER])
+    if "id" in options and run.rules.compares_first_inputs:
+        values.put(None, header.fields[COMPARES_HEADER])
     if run.sagas:
         values.put(run.first_run_id, header.fields[SAGA_HEADER])
     operation_id = well_formed(run.next_id(name))

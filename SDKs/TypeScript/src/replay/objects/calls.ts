@@ -4,7 +4,7 @@ import { RunFailed } from "../../errors";
 import { ending, errorOf } from "../../values/failures";
 import type { Model } from "../../values/models";
 import { comparable, type Notes, notesOf, withNotes } from "../../values/rules";
-import { DELAY_HEADER, KEYS_HEADER, METHOD_HEADER, SAGA_HEADER, UNDOES_HEADER } from "../../wire/names";
+import { COMPARES_HEADER, DELAY_HEADER, KEYS_HEADER, METHOD_HEADER, SAGA_HEADER, UNDOES_HEADER } from "../../wire/names";
 import type { Init } from "../../wire/protobuf";
 import type { Failure, Header, Payloads } from "../../wire/schema";
 import { put, take } from "../../wire/values";
@@ -79,6 +79,7 @@ export class PlannedCall {
     header.fields[METHOD_HEADER] = input.payloads[0];
     if (this.given) header.fields[GIVEN_HEADER] = put(this.given);
     if (delay) header.fields[DELAY_HEADER] = delayOf(delay);
+    if (id && run.rules.comparesFirstInputs) header.fields[COMPARES_HEADER] = put(undefined);
     this.isInSaga = run.sagas.size > 0;
     if (this.isInSaga) header.fields[SAGA_HEADER] = put(run.firstRunId);
     if (undone?.eventId) header.fields[UNDOES_HEADER] = put(undone.eventId);

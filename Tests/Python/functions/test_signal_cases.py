@@ -119,7 +119,8 @@ def test_continue_as_new_carries_a_backlog_beyond_the_size_of_a_value(site):
     site.worker()
     result(run)
     assert site.effects() == [str(number) for number in range(12)]
-    assert len(site.events(run, "workflow_execution_signaled")) == 11
+    # The last run has received all but the first, and has ended without a note.
+    assert notes(run) == [""] * 12
 
 
 @only_the_node

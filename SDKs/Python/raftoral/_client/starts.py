@@ -13,7 +13,7 @@ from .._wire import schema as pb
 from .._wire.codec import SALT_HEADER, TRACE_HEADER
 from .._wire.formats import FORMAT_HEADERS
 from .._wire.messages import duration, random_uuid
-from .._wire.names import ID_IN_USE_REASON, METHOD_HEADER, NOTES_KEY, SEED_HEADER
+from .._wire.names import ID_IN_USE_REASON, METHOD_HEADER, NOTES_KEY, SEED_HEADER, START_HEADER
 from .client import Client
 from .functions import Target, check_owner, is_own
 from .handle import Handle, chosen_id
@@ -55,6 +55,9 @@ def _write_header(client: Client, function: Target, request: Request) -> None:
         values.put(function._callee.method, request.header.fields[METHOD_HEADER])
     elif "id" in options and not options.get("reuse") and "signal" not in options:
         values.put(None, request.header.fields[SEED_HEADER])
+    elif options.get("reuse") and "signal" in options and not is_own(function):
+        # Without the header of a format, the node keeps this start only for a run that it knows to be a function's.
+        values.put(None, request.header.fields[START_HEADER])
     if client.settings.codec:
         values.put(os.urandom(16).hex(), request.header.fields[SALT_HEADER])
     if client.settings.is_tracing:

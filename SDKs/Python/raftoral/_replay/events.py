@@ -118,7 +118,9 @@ def _signaled(run: Run, event: pb.WorkflowExecutionSignaledEventAttributes, even
     elif name.startswith(DISCARD_PREFIX):
         run.signals.discard(name)
     elif name != STREAM_SIGNAL:
-        run.signals.add(run, name, Signal(event_id, event.input, START_HEADER in event.header.fields))
+        # A sender's own header of this name is blank.
+        has_start = START_HEADER in (fields := event.header.fields) and bool(fields[START_HEADER].data)
+        run.signals.add(run, name, Signal(event_id, event.input, has_start))
 
 
 @_on("workflow_execution_cancel_requested")

@@ -9,7 +9,7 @@ import { keyAttribute, keyText, packAttributes } from "../wire/attributes";
 import { SALT_HEADER } from "../wire/codec";
 import { duration } from "../wire/durations";
 import { FORMAT_HEADERS, REFERENCES_HEADER } from "../wire/formats";
-import { METHOD_HEADER, SEED_HEADER } from "../wire/names";
+import { METHOD_HEADER, SEED_HEADER, START_HEADER } from "../wire/names";
 import { has, type Init } from "../wire/protobuf";
 import * as api from "../wire/schema";
 import { checkNames } from "../wire/settings";
@@ -175,7 +175,10 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     [name, input]: [string, api.Payloads],
   ): Promise<RunHandle> {
     const { signalId, reuse } = this.chosen;
-    this.complete(client, request, { ...chosenIdHeader(signalId, `the signal ${name}`)?.fields });
+    const fields = { ...chosenIdHeader(signalId, `the signal ${name}`)?.fields };
+    // Without the header of a format, the node keeps this start only for a run that it knows to be a function's.
+    if (reuse && !this.body) fields[START_HEADER] = put(undefined);
+    this.complete(client, request, fields);
     // The server gives the signal to whichever run has the id, so the check comes first.
     const known = this.chosen.id ? await findRun(client, id) : undefined;
     if (known && !(reuse && has(known, "closeTime"))) await checkOwner(client, this, known, ID_REMEDY, true);

@@ -169,7 +169,7 @@ const HANDLERS: Handlers = {
     if (run.holder && event.signalName === STATE_NAME) return;
     if (event.signalName === MAP_NAME) return run.ownMaps().receive(event.input);
     if (event.signalName.startsWith(DISCARD_PREFIX)) run.signals.discard(event.signalName);
-    else run.signals.add(event.signalName, id, event.input.payloads[0], START_HEADER in event.header.fields);
+    else run.signals.add(event.signalName, id, event.input.payloads[0], event.header.fields[START_HEADER]?.data.length > 0);
     run.wake();
   },
   workflowExecutionCancelRequested: (run) => run.cancel(),

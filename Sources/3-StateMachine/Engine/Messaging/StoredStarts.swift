@@ -11,12 +11,21 @@ extension StoredStart {
 
     /// Nil if the start may not begin another run, and for a workflow on Temporal's SDKs.
     init?(_ start: ExecutionCommand.Start, finding run: Execution, _ rules: Rules) {
-        guard rules.passesUnreadSignals, start.request.workflowIDReusePolicy == .allowDuplicate, !run.call.isOne,
-            run.chosenIDs.areKept || HeaderFields(start.request.header).hasName(withPrefix: SDKName.formatHeaderPrefix)
+        guard rules.passesUnreadSignals, start.request.workflowIDReusePolicy == .allowDuplicate, !run.call.isOne
         else { return nil }
+        // Until a worker has taken its first task, only a header says that a run is one of a function.
+        let header = HeaderFields(start.request.header)
+        guard
+            run.chosenIDs.areKept || header.hasName(withPrefix: SDKName.formatHeaderPrefix)
+                || header.payload(SDKName.startHeader) != nil
+        else { return nil }
+        self.init(of: start, generation: run.unread.generation)
+    }
+
+    init(of start: ExecutionCommand.Start, generation: UInt64) {
         var request = start.request
         request.header = []
-        self.init(request: request, function: start.function, generation: run.unread.generation)
+        self.init(request: request, function: start.function, generation: generation)
     }
 
     /// Nil unless the engine has stored a start with the signal. Another workflow chooses the header of its signal itself.

@@ -140,7 +140,7 @@ package struct UnreadSignalPart: RunPart {
                 guard let signal = start.signal else { continue }
                 change.principal = run.history.event(eventID)?.principal ?? []
                 next.endBackoff(change)
-                next.signals.add(signal, storing: StoredStart(start, finding: next, change.rules), &change)
+                next.signals.add(signal, storing: StoredStart(of: start, generation: nextGeneration), &change)
             }
         }
     }

@@ -177,6 +177,7 @@ final class ChangedWaitTests: XCTestCase {
             }
         }
         let (cluster, id) = try stuck(number)
+        cluster.clock.advance(to: .seconds(60))
         cluster.signal("go", "7")
         cluster.run(until: .seconds(70))
         let text: Code = { context in

@@ -106,7 +106,9 @@ private func text(of value: Any) -> String {
     if let bytes = value as? [UInt8] { return String(decoding: bytes, as: UTF8.self) }
     let mirror = Mirror(reflecting: value)
     guard !mirror.children.isEmpty else { return "\(value)" }
-    let parts = mirror.children.map { "\($0.label ?? ""):\(text(of: $0.value))" }
+    // Only the node judges a signal by the time of its arrival, so a worker is not told.
+    let mirrored = mirror.children.filter { $0.label != "arrivalMilliseconds" }
+    let parts = mirrored.map { "\($0.label ?? ""):\(text(of: $0.value))" }
     let isUnordered = mirror.displayStyle == .dictionary || mirror.displayStyle == .set
     return "(\((isUnordered ? parts.sorted() : parts).joined(separator: " ")))"
 }

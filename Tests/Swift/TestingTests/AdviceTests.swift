@@ -66,7 +66,7 @@ final class AdviceTests: XCTestCase {
     }
 
     func testTheStoreIsTheRemedyForLargeValues() async throws {
-        try await withTestCluster(Export(), Print()) { cluster, _ in
+        try await withTestCluster(Export(), Print(), allowsPauses: true) { cluster, _ in
             for isForChild in [false, true] {
                 let run = try await cluster.start(Export.self, isForChild)
                 try await eventually { try await run.currentWait?.isStuck == true }

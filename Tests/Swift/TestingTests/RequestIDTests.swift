@@ -86,20 +86,22 @@ final class RequestIDTests: XCTestCase {
     }
 
     func testALostStartGetsItsKeysAgain() async throws {
-        @Sendable func key(_ cluster: RunningNode, _ item: Int, id: String = "c") async throws -> String {
+        @Sendable func key(_ cluster: RunningNode, _ time: TestTime, _ item: Int, id: String = "c") async throws -> String {
             let run = try await cluster.start(Charge.self, [item], id: id)
             let key = try await run.result()
             expect(try await run.handle.describe().checkpoints.map(\.idempotencyKey), is: [key])
             expect(try await run.handle.describe().isRepaired, is: false)
+            // A lost start leaves nothing, so the mark of the id has to expire, too.
             try await run.delete()
+            try await time.advance(by: .seconds(91 * 86_400))
             return key
         }
         var keys: Set<String> = []
         for _ in 0..<2 {
-            let found = try await withTestCluster(Charge()) { cluster, _ in
-                let first = try await key(cluster, 1)
-                expect(try await key(cluster, 1), is: first)
-                return [first, try await key(cluster, 2), try await key(cluster, 1, id: "other")]
+            let found = try await withTestCluster(Charge()) { cluster, time in
+                let first = try await key(cluster, time, 1)
+                expect(try await key(cluster, time, 1), is: first)
+                return [first, try await key(cluster, time, 2), try await key(cluster, time, 1, id: "other")]
             }
             keys.formUnion(found)
         }

@@ -46,9 +46,9 @@ extension ScheduleProgress {
     }
 
     /// Moves the first times of the ranges to the buffer, and returns their number.
-    mutating func refill(_ times: inout ScheduleTimes) -> Int {
+    mutating func refill(_ times: inout ScheduleTimes, capacity: Int) -> Int {
         guard !ranges.isEmpty else { return 0 }
-        let wantedCount = Self.refilledCount - buffer.count { !$0.isManual }
+        let wantedCount = min(Self.refilledCount, capacity) - buffer.count { !$0.isManual }
         var count = 0
         while let range = ranges.first, count < wantedCount, times.leftStepCount > 0 {
             var own = range.spec.map(times.replacingSpec) ?? times

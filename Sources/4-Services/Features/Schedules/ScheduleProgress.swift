@@ -122,7 +122,7 @@ extension ScheduleProgress {
     /// - Parameter capacity: of the buffer.
     /// - Parameter startingCount: of the actions that may overlap. Further ones wait behind the cursor, where none is dropped.
     mutating func collect(at now: Int64, _ times: inout ScheduleTimes, capacity: Int, startingCount: Int = 1) -> Bool {
-        var count = refill(&times)
+        var count = refill(&times, capacity: capacity)
         count += collectScheduled(at: now, &times, capacity: capacity, startingCount: startingCount)
         count += collectBackfills(&times, capacity: capacity, countMax: Self.collectedCountMax - count)
         return count > 0 || times.leftStepCount > 0

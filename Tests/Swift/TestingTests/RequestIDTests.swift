@@ -86,7 +86,9 @@ final class RequestIDTests: XCTestCase {
     }
 
     func testALostStartGetsItsKeysAgain() async throws {
-        @Sendable func key(_ cluster: RunningNode, _ time: TestTime, _ item: Int, id: String = "c") async throws -> String {
+        @Sendable func key(
+            _ cluster: RunningNode, _ time: TestTime, _ item: Int, id: String = "c"
+        ) async throws -> String {
             let run = try await cluster.start(Charge.self, [item], id: id)
             let key = try await run.result()
             expect(try await run.handle.describe().checkpoints.map(\.idempotencyKey), is: [key])

@@ -67,7 +67,7 @@ def _lines(run: Run, past: Past, new: Step | None, missed: RecordedStep | None, 
         condition = f"{_condition(f'had-{removed}', removed, removed_id)} and not ctx.patched({_quoted(f'drop-{removed}')})"
         lines.append(f"If {_quoted(removed)} was removed, put it back behind `if {condition}:`")
     if added and removed and added_id == removed_id and _CLOCK not in (added, removed):
-        lines.append(f"If {_quoted(removed)} was renamed to {_quoted(added)}, give it `ctx.options(former_names=[{_quoted(removed)}])`")
+        lines.append(f"If {_quoted(removed)} was renamed to {_quoted(added)}, give it `former_names=[{_quoted(removed)}]` among its options")
     return lines + ["For ID, write what gives the step its id"] * bool(added_id or removed_id)
 
 

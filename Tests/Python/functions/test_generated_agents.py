@@ -24,7 +24,8 @@ from functions.sites import needs_raftoral
 from support import run_options
 
 pytestmark = needs_raftoral
-CLIENTS = ["pydantic-chat", "pydantic-responses", "pydantic-anthropic", "pydantic-google", "pydantic-groq", "openai-responses", "openai-chat"]
+FURTHER_CLIENTS = ["pydantic-chat", "pydantic-anthropic", "pydantic-google", "pydantic-groq", "openai-chat"]
+CLIENTS = ["pydantic-responses", "openai-responses", *(pytest.param(name, marks=pytest.mark.variant) for name in FURTHER_CLIENTS)]
 AGENT_COUNT = run_options.size(6, 300)
 # A second, replayed agent continues a stored response, after a merged request and a dynamic system prompt.
 KEPT_SEEDS = {"pydantic-responses": [815635348]}

@@ -1,6 +1,11 @@
-"""Changed TypeScript code continues rightly, or stalls. Tests/TypeScript has the generator, and the tests of single rules."""
+"""Changed TypeScript code continues rightly, or stalls. Tests/TypeScript has the generator, and the tests of single rules.
+
+The contract's suite also draws deploys, sagas and races, so the two generators of those are variants.
+"""
 
 import json
+
+import pytest
 
 from compatibility.releases import RELEASES, unpack
 from functions.programs import SCALE, output
@@ -15,12 +20,14 @@ def unpacked(version, folder):
     return str(folder / version / "package")
 
 
+@pytest.mark.variant
 def test_an_edit_that_is_deployed_at_any_task_continues_rightly_or_stalls(tmp_path):
     report = json.loads(output(tmp_path, *node_command(), FOLDER / "changes.js", json.dumps({"first": 0, "count": 60 * SCALE})))
     print(report)
     assert report["faults"] == [] and report["stalled"] and report["continued"]
 
 
+@pytest.mark.variant
 def test_sagas_and_races_give_one_ledger_through_any_limiter_or_stall(tmp_path):
     report = json.loads(output(tmp_path, *node_command(), FOLDER / "blocks.js", json.dumps({"first": 0, "count": 60 * SCALE})))
     print(report)

@@ -132,7 +132,8 @@ def test_a_refused_end_is_logged_unless_a_signal_has_overtaken_it(site):
         assert result(run := site.start("desk", id=run_id, signal=("job", None))) == []
         assert site.events(run, "workflow_task_failed")
     wait_for("the line", lambda: f"{site.queue}-invalid" in worker.err.text)
-    assert f"{site.queue}-signal" not in worker.err.text
+    (line,) = [line for line in worker.err.text.splitlines() if f"{site.queue}-signal" in line]
+    assert "has ended with unread signals" in line
 
 
 @pytest.mark.skipif("reference" not in VARIANTS, reason="our server pauses the step")

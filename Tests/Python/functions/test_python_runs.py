@@ -146,7 +146,7 @@ def test_the_time_follows_the_skipped_clock_and_a_scope_of_anyio_ends_a_step(dur
             await ctx.options(attempts=1).step(int, "pauses")
         return (await ctx.now() - began).days
 
-    run = durable(app).start(work)
+    run = durable(app, allow_pauses=True).start(work)
     assert run.update("who") == "acme" and "in work" in run.query("__stack_trace") and run.result() == 3
 
 

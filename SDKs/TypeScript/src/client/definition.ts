@@ -185,10 +185,10 @@ export class Definition implements DurableFunction<unknown[], unknown> {
     const write = new Write("the start with a signal of", id, signalId && !reuse ? REPEAT : CHECK_FIRST);
     const { runId, started } = await client
       .ask("SignalWithStartWorkflowExecution", { ...request, signalName: name, signalInput: input })
-      .catch(async (error) => ({
-        runId: await checkRepetition(client, id, { id: signalId ?? "", name, input }, error),
-        started: false,
-      }))
+      .catch(async (error) => {
+        checkRemoval(error, id);
+        return { runId: await checkRepetition(client, id, { id: signalId ?? "", name, input }, error), started: false };
+      })
       .catch(write.fail);
     const run =
       started || known?.execution.runId === runId ? undefined : await findRun(client, id, runId).catch(write.failAfterAnswer);

@@ -105,7 +105,6 @@ export async function checkRepetition(
   error: unknown,
 ): Promise<string> {
   if (!isIdInUse(error)) throw error;
-  checkRemoval(error, workflowId);
   const [runId = "", eventId] = [error.metadata[FIRST_RUN_KEY], Number(error.metadata[FIRST_EVENT_KEY] ?? 0)];
   const event = eventId && (await findEvent(client, workflowId, runId, eventId));
   let difference = "a request that is no longer stored, or that this role cannot read";

@@ -227,9 +227,9 @@ test("only new orders take the patch of a new build", async (t) => {
   equal(process.exitCode, 0);
 });
 
-test("a new order takes the patch of a mended deploy", async (t) => {
-  const app = new App("mended");
-  const order = app.function("order", example("changes").mended);
+test("a new order takes the patch of the fix for a bad deploy", async (t) => {
+  const app = new App("fixed");
+  const order = app.function("order", example("changes").fixedOrder);
   await served(t, app);
   await result(order, 3);
   equal(effects().slice(-2), ["charged 3", "mailed receipt for 3"]);

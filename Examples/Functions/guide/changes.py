@@ -22,7 +22,7 @@ async def mail_receipt(ctx: raftoral.Context, receipt: str) -> None:
     await ctx.step(send_mail, receipt)
 
 
-async def mended(ctx: raftoral.Context, cents: int) -> None:
+async def fixed_order(ctx: raftoral.Context, cents: int) -> None:
     receipt = await ctx.options(former_names=["authorize"]).step(charge, cents)
     if ctx.patched("add-mail", step="send_mail", id=receipt):
         await ctx.options(id=receipt).step(send_mail, receipt)

@@ -18,7 +18,7 @@ export async function mailReceipt(ctx: Context, receipt: string): Promise<void> 
   await ctx.step("mail", () => sendMail(receipt));
 }
 
-export async function mended(ctx: Context, cents: number): Promise<void> {
+export async function fixedOrder(ctx: Context, cents: number): Promise<void> {
   const pay = ({ key }: Attempt) => bank.charge(cents, { idempotencyKey: key });
   const receipt = await ctx.step("charge", pay, { formerNames: ["authorize"] });
   if (ctx.patched("add-mail", { step: "mail", id: receipt })) await ctx.step("mail", () => sendMail(receipt), { id: receipt });

@@ -283,9 +283,9 @@ async def test_only_new_orders_take_the_patch_of_a_new_build(capsys: pytest.Capt
     command("export --out new.jsonl --query", "WorkflowId = 'new'")
     assert raftoral.testing.replay(later, "new.jsonl") == 1
 
-    mended = later.function(changes.mended)
+    fixed_order = later.function(changes.fixed_order)
     async with serve(later):
-        await result(mended, 3)
+        await result(fixed_order, 3)
     assert effects()[-2:] == ["charged 3", "mailed receipt for 3"]
 
 
